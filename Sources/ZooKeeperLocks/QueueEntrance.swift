@@ -8,12 +8,16 @@ final class QueueEntrance: Sendable {
     let client: ZooKeeperClient
     let options: DistributedLock.Options
     let policy: QueuePolicy
+    /// The data that the path is created with.
+    let parentData: [UInt8]
     let metrics: LockMetrics?
 
-    /// - Parameter operation: The name of the recipe, for errors.
+    /// - Parameters:
+    ///   - parentData: The data that the path is created with; `nil` for that of the policy.
+    ///   - operation: The name of the recipe, for errors.
     init(
         _ path: NodePath, client: ZooKeeperClient, options: DistributedLock.Options, policy: QueuePolicy,
-        operation: String
+        parentData: [UInt8]? = nil, operation: String
     ) throws(ZooKeeperError) {
         try Self.check(path, options, roomForNames: 128, operation: operation)
         guard options.fairness == .strict || policy.claim == .exclusive else {
@@ -25,6 +29,7 @@ final class QueueEntrance: Sendable {
         self.client = client
         self.options = options
         self.policy = policy
+        self.parentData = parentData ?? policy.parentData
         metrics = LockMetrics.of(client)
     }
 
@@ -70,6 +75,7 @@ final class QueueEntrance: Sendable {
         options = other.options
         metrics = other.metrics
         self.policy = policy
+        parentData = policy.parentData
     }
 
     /// See ``DistributedLock/acquire(timeout:onPosition:file:line:)``.

@@ -22,6 +22,8 @@ struct PathReplacement: Sendable {
     let data: [UInt8]
     /// A lease on all permits or stripes of the path.
     let lease: Lease
+    /// For stripes, a lease on the path itself, which a program may use as a plain lock.
+    var pathLease: Lease?
 
     /// Replaces the path, and tries again while contenders come and go.
     ///
@@ -40,14 +42,14 @@ struct PathReplacement: Sendable {
                 // A contender has come or gone between the listing and the transaction.
                 case .noNode where error.operation == "commit", .notEmpty where error.operation == "commit",
                     .badVersion:
-                    try lease.checkHeld()
+                    try checkHeld()
                 // That takes the right to write, which the rest does not.
                 case .notAuthorized where error.operation == "commit" && raisesVersion: raisesVersion = false
                 case _ where error.outcomeIsUnknown:
                     if try await isDone(after: error, by: deadline) { return }
-                    try lease.checkHeld()
+                    try checkHeld()
                 case _ where error.isRetriable:
-                    try lease.checkHeld()
+                    try checkHeld()
                     await error.pauseIfBusy()
                 default:
                     throw .session(error)
@@ -56,6 +58,11 @@ struct PathReplacement: Sendable {
             if Task.isCancelled { throw .cancelled(path) }
             if let deadline, ContinuousClock.now >= deadline { throw .timedOut(path, ahead: 0, holder: nil) }
         }
+    }
+
+    private func checkHeld() throws(LockError) {
+        try lease.checkHeld()
+        try pathLease?.checkHeld()
     }
 
     /// Returns whether the transaction was committed although its answer was lost. Nobody else deletes the lease's
@@ -87,6 +94,7 @@ struct PathReplacement: Sendable {
         var transaction = Transaction()
         // A replacer that has lost its place must not delete other contenders, which may hold the lock by then.
         for node in lease.contender.nodes { transaction.check(node) }
+        if let pathLease { transaction.check(pathLease.node) }
         let names = try await client.children(path)
         let stripes = names.filter { StripeLayout.isStripe($0) }
         try delete(names.filter { !StripeLayout.isStripe($0) }, in: path, &transaction)

@@ -63,9 +63,9 @@ extension ZooKeeperClient {
 
     /// Changes the number of stripes of the striped lock at `path`.
     ///
-    /// This takes all existing stripes, like a contender that needs a key of each. Otherwise it works like
-    /// ``changePermits(of:to:acl:timeout:)``: nobody ever holds a key by the former layout while somebody else holds a
-    /// key by the new one.
+    /// This takes the lock on `path` itself, and then all existing stripes, like a contender that needs a key of each.
+    /// Otherwise it works like ``changePermits(of:to:acl:timeout:)``: nobody ever holds a key by the former layout
+    /// while somebody else holds a key by the new one.
     ///
     /// - Throws: What ``changePermits(of:to:acl:timeout:)`` throws, but
     ///   ``LockError/stripesDisagree(_:expected:found:)`` if the path does not belong to a striped lock.
@@ -93,22 +93,30 @@ extension ZooKeeperClient {
                     (0..<found.count).map { found.path(ofStripe: $0, at: lock.path) }, stripes: (lock.path, found),
                     client: self, options: options, operation: "change of stripes")
             }
+            // The path comes first, since its holder may still ask for a key.
+            let pathLease = try await checked { [options] () throws(ZooKeeperError) in
+                try QueueEntrance(
+                    lock.path, client: self, options: options, policy: .exclusive, parentData: old,
+                    operation: "change of stripes")
+            }.acquire(timeout: timeout?.rest(since: begin), onPosition: nil, file: #fileID, line: #line)
             do throws(LockError) {
                 let lease = try await all.acquire(timeout: timeout?.rest(since: begin))
-                return try await replace(lock.path, lock.layout.data, lease, within: timeout?.rest(since: begin))
+                try await replace(lock.path, lock.layout.data, lease, pathLease, within: timeout?.rest(since: begin))
+                return await pathLease.release()
             } catch {
+                await pathLease.release()
                 guard case .stripesDisagree(_, _, _?) = error else { throw error }
             }
         }
     }
 
     private func replace(
-        _ path: NodePath, _ data: [UInt8], _ lease: Lease, within timeout: Duration?
+        _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, within timeout: Duration?
     ) async throws(LockError) {
         do throws(LockError) {
             // A timeout of zero does not limit the wait for the servers.
             let limit = timeout == .zero ? configuration.requestTimeout : timeout
-            try await PathReplacement(path: path, client: self, data: data, lease: lease)
+            try await PathReplacement(path: path, client: self, data: data, lease: lease, pathLease: pathLease)
                 .run(by: limit.map { .now + $0.bounded })
         } catch {
             await lease.release()

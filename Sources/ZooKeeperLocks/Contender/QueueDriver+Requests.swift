@@ -17,7 +17,7 @@ extension QueueDriver {
         case .listAndWatch: listAndWatch(question, entry)
         case .makeParents:
             entry.session.ensureExists(
-                path, data: entrance.policy.parentData, acl: options.acl,
+                path, data: entrance.parentData, acl: options.acl,
                 from: options.isWithinRecipe ? path.parent : nil, deadline: deadline
             ) {
                 entry.post(question.event($0.map { .done }))
@@ -35,7 +35,7 @@ extension QueueDriver {
         case .delete(let name, _): delete(name, question, entry)
         case .replace(let name, _): replace(name, question, writing, entry)
         case .look where entrance.policy.isCounted:
-            read(path, orWrite: entrance.policy.parentData, in: entry.session) {
+            read(path, orWrite: entrance.parentData, in: entry.session) {
                 entry.post(question.event($0.map { .data(ParentData($0)) }))
             }
         case .look, .flush, .readNode:
@@ -50,7 +50,7 @@ extension QueueDriver {
     }
 
     private var writing: QueueMachine.Writing {
-        .init(record: withCore(\.notes.record), parentData: entrance.policy.parentData, acl: options.acl)
+        .init(record: withCore(\.notes.record), parentData: entrance.parentData, acl: options.acl)
     }
 
     private func create(_ question: QueueMachine.Question, _ entry: Entry) {

@@ -114,4 +114,39 @@ import ZooKeeperTestKit
             await #expect(throws: LockError.self) { try await client.changeStripes(of: "/lock", to: 4) }
         }
     }
+
+    /// The change deletes all contenders of the path, so none of them may hold.
+    @Test func aChangeWaitsForALockOnThePathItself() async throws {
+        try await MemoryEnsemble().with { client in
+            let orders = try client.stripedLock("/orders", stripes: 2)
+            try await client.changeStripes(of: "/orders", to: 2)
+            let lease = try await client.lock("/orders").acquire()
+            await #expect(throws: LockError.self) {
+                try await client.changeStripes(of: "/orders", to: 4, timeout: .zero)
+            }
+            try await lease.proveHeld()
+            try await untilChildren(of: orders.path, client, count: 1)
+
+            async let change: Void = client.changeStripes(of: "/orders", to: 4)
+            try await untilChildren(of: orders.path, client, count: 2)
+            // The holder can take a key while the change waits for it.
+            try await orders.withLock("a") { _ in }
+            try await lease.proveHeld()
+            await lease.release()
+            try await change
+            #expect(StripeLayout(try await client.get(orders.path).data) == StripeLayout(count: 4))
+            try await expectNobodyLeft(at: orders.path, client)
+        }
+    }
+
+    @Test func aChangeThatFailsReleasesThePath() async throws {
+        try await MemoryEnsemble().with { client in
+            try await client.stripedLock("/orders", stripes: 2).withLock("a") { _ in
+                await #expect(throws: LockError.self) {
+                    try await client.changeStripes(of: "/orders", to: 4, timeout: .zero)
+                }
+                try await client.lock("/orders").withLock(timeout: .seconds(20)) { _ in }
+            }
+        }
+    }
 }
