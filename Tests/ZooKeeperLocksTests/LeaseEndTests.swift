@@ -63,6 +63,20 @@ import ZooKeeperTestKit
         #expect(!lines.all.contains { $0.contains(Self.blame) }, "\(lines.all)")
     }
 
+    @Test func aLeaseIsProvenWhileTheAnswerToItsDowngradeIsLost() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(5))
+        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(60))) { client in
+            for _ in 0..<10 {
+                try await client.readWriteLock("/table").writeLock.withLock { lease in
+                    try await ensemble.dropNextReply(of: client)
+                    let downgrade = Task.immediate { try await lease.downgrade() }
+                    try await lease.proveHeld()
+                    try await downgrade.value
+                }
+            }
+        }
+    }
+
     enum Kept: CaseIterable {
         case lock, turn, severalLocks
     }

@@ -46,9 +46,14 @@ extension Contender: LeaseHolder {
             let result = await session.perform(
                 .commit(nodes.map { .check($0, version: nil) }), deadline: min(deadline, max(validUntil, .now)))
             guard case .failure(let failure) = result else { return result }
-            if failure.code == .noNode { driver.missed(nodes[failure.failedOperation ?? 0]) }
-            // A reader's node has taken the place of the writer's.
-            if failure.code == .noNode, self.nodes != nodes { continue }
+            if failure.code == .noNode {
+                driver.missed(nodes[failure.failedOperation ?? 0])
+                // A reader's node may have taken the place of the writer's. The answer to the downgrade tells.
+                if let downgrade = state.withLock(\.downgrade), await downgrade.valueUnlessCancelled() == nil {
+                    return .failure(RequestFailure(.cancelled))
+                }
+                if self.nodes != nodes { continue }
+            }
             let isWorthwhile = [.connectionLost, .requestTimedOut].contains(failure.code) && lossByNow(nil) == nil
             guard isWorthwhile, ContinuousClock.now < deadline else { return result }
         }

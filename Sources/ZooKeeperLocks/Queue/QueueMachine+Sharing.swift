@@ -17,6 +17,8 @@ extension QueueMachine {
     struct Replacement: Hashable, Sendable {
         var name: String
         var isUnderway: Bool
+        /// Whether a proof has missed the writer's node, so that the lease rests on the reader's.
+        var writerIsGone = false
     }
 
     mutating func pokeIfDue() {
@@ -102,6 +104,21 @@ extension QueueMachine {
         become(.held(reader, isLost: isLost))
         actions.append(.tellDowngrade(.success(reader)))
         watchWhatMatters()
+    }
+
+    /// Handles a proof that has missed a node while the outcome of the downgrade is not known.
+    mutating func missedDuringDowngrade(_ name: String, _ own: Own) {
+        if name == own.name {
+            replacement?.writerIsGone = true
+        } else if name == replacement?.name {
+            leaseEnded(.nodeDeleted)
+        }
+    }
+
+    /// Returns the node that a holder's lease rests on.
+    func holdingNode(_ own: Own) -> Own {
+        guard let replacement, replacement.writerIsGone else { return own }
+        return Own(name: replacement.name, czxid: own.czxid)
     }
 
     /// Gives up the downgrade, and reports why.

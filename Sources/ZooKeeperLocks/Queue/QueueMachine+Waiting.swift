@@ -164,6 +164,7 @@ extension QueueMachine {
         case .waiting(let wait) where wait.own.name == name: gone(name)
         case .front(let own) where own.name == name: begin(.list(own))
         case .proving(let own) where own.name == name: gone(name)
+        case .held(let own, _) where replacement != nil: missedDuringDowngrade(name, own)
         case .held(let own, _) where own.name == name: gone(name)
         default: break
         }
@@ -218,7 +219,7 @@ extension QueueMachine {
     /// and so do contenders that may be granted the lock soon.
     var provenNode: ProvenNode? {
         switch phase {
-        case .held(let own, isLost: false): ProvenNode(own: own, isHeld: true)
+        case .held(let own, isLost: false): ProvenNode(own: holdingNode(own), isHeld: true)
         case .proving(let own): ProvenNode(own: own, isHeld: false)
         // Many readers may be next at the same time. A write for each of them, six times in a session timeout, would be
         // too much.

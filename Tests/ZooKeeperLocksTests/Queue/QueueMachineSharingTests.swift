@@ -161,6 +161,21 @@ import ZooKeeper
         #expect(harness.actions.contains(.tellDowngrade(.success(.init(name: reader, czxid: 1005)))))
     }
 
+    /// The session stops proving a node that it has found missing, and reports the end of its lease only for those that
+    /// it proves.
+    @Test func theReaderIsProvenOnceAProofHasMissedTheWriter() {
+        var harness = entered(.write, behind: [])
+        harness.send(.downgrade)
+        harness.send(.replaced(reader, .failure(Harness.unknown)))
+        #expect(harness.send(.nodeGone(writer)) == [])
+        #expect(harness.machine.provenNode == .init(own: .init(name: reader, czxid: 1005), isHeld: true))
+        // Neither node exists, so somebody else has deleted one.
+        #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .tellDowngrade(.failure(gone))])
+        harness.send(.release)
+        for name in [writer, reader] { harness.send(.deleted(name: name, .failure(gone))) }
+        #expect(harness.isEnded)
+    }
+
     /// Without a connection no answer comes, and whoever asked must not wait for one under a lease that is over.
     @Test func aDowngradeIsOverWhenTheLeaseIs() {
         var harness = entered(.write, behind: [])
