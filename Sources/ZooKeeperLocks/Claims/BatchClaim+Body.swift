@@ -34,6 +34,7 @@ extension ClaimedBatch: BodyRunner {
     func lossError(_ stage: BodyStage) -> LockError? {
         let loss = lossByNow()
         return core.withLock { core in
+            core.tenure.bodyStage = stage
             if stage == .over { core.heldAtTheEnd = Set(core.places.indices.filter { core.places[$0] == .held }) }
             guard let loss, let first = core.places.indices.first(where: { core.places[$0] != .released }) else {
                 return nil

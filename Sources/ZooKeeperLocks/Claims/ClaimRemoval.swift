@@ -16,6 +16,8 @@ struct ClaimRemoval: Sendable {
     /// Set if the answer to the claim was lost. The claim may still reach the servers.
     var looksTwice = false
 
+    /// How long a caller waits for removals. They go on in the background after that.
+    static let patience = Duration.seconds(1)
     /// The number of removals that are under way at the same time.
     private static let width = 256
 

@@ -211,10 +211,11 @@ final class ClaimRun: Sendable {
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt) }
         }
         guard let removals else { return }
-        ClaimRemoval.start(removals)
-        afterAnswers { [self] in
-            // By then the claims under way have been answered, and their items are being given back.
-            afterAnswers { [self] in outcome.resolve(.failure(failure)) }
+        let fail: @Sendable () -> Void = { [outcome] in outcome.resolve(.failure(failure)) }
+        TimerThread.shared.schedule(at: .now + ClaimRemoval.patience, fail)
+        ClaimRemoval.start(removals) { [self] in
+            // After the first wait the claims under way have been answered, and their items are being given back.
+            afterAnswers { [self] in afterAnswers(fail) }
         }
     }
 

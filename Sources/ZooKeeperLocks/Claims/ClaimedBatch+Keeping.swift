@@ -76,10 +76,25 @@ extension ClaimedBatch {
             return (core.tenure.note(event), core.hasAny ? nil : core.tenure.recordLoss(.nodeDeleted))
         }
         for stream in streams { stream.yield(event) }
-        if let loss {
-            letGo()
-            loss.tell()
+        if let loss { lost(loss) }
+    }
+
+    /// Tells everybody of the loss of the batch, and gives its items to others when the lease is over.
+    private func lost(_ loss: Tenure<ClaimEvent>.Loss) {
+        letGo()
+        loss.tell()
+        cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeRest() }
+    }
+
+    /// Removes the claims that were not released, once, as not finished. Returns their number.
+    @discardableResult
+    private func removeRest() -> Int {
+        let rest = core.withLock { core in
+            defer { core.isTakenAway = true }
+            return core.rest
         }
+        ClaimRemoval.start(rest.map { removal(of: $0, cleanly: false) })
+        return rest.count
     }
 
     /// Stops proving the session, and observing it unless something is being released: a shutdown of the client waits
@@ -105,24 +120,17 @@ extension ClaimedBatch: Tenured {
             for index in core.places.indices where core.places[index] == .held { core.places[index] = .lost(reason) }
             return core.tenure.recordLoss(reason)
         }
-        guard let loss else { return }
-        letGo()
-        loss.tell()
+        if let loss { lost(loss) }
     }
 
     func takeAway(after limit: Duration) {
-        let (rest, hasStopped) = core.withLock { core in
-            core.isTakenAway = true
-            return (core.places.indices.filter { core.places[$0] != .released }, core.heldAtTheEnd != nil)
-        }
-        guard !rest.isEmpty else { return }
-        ClaimRemoval.start(rest.map { removal(of: $0, cleanly: false) })
+        let count = removeRest()
         // The body may have ended in time, and its caller be late to release.
-        guard !hasStopped else { return }
+        guard count > 0, withTenure(\.bodyStage) != .over else { return }
         recipe.client.configuration.logger.report(
             .error, "an owner held a batch for too long and did not stop: the batch is taken away",
             metadata: [
-                "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(rest.count)",
+                "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(count)",
                 "zookeeper.lock.limit": "\(limit)",
             ])
     }

@@ -41,13 +41,15 @@ public final class ClaimedBatch: Sendable {
         var observer: Session.ObserverID?
         /// The number of releases that are under way.
         var releases = 0
-        /// Whether the batch was lost because it was held for too long, and is being taken away.
+        /// Whether the batch was lost, and its claims are being removed without a release.
         var isTakenAway = false
         /// The items that were held when the body ended; `nil` before that.
         var heldAtTheEnd: Set<Int>?
 
         var hasAny: Bool { places.contains(.held) }
         var isAllReleased: Bool { places.allSatisfy { $0 == .released } }
+        /// The items whose claims still have to be removed.
+        var rest: [Int] { isTakenAway ? [] : places.indices.filter { places[$0] != .released } }
     }
 
     let recipe: BatchClaim
@@ -57,9 +59,6 @@ public final class ClaimedBatch: Sendable {
     private let claimedAt = ContinuousClock.now
     private let indices: [NodePath: Int]
     private let origin: (file: String, line: Int)
-
-    /// How long a release waits for the servers' answer.
-    private static let patience = Duration.seconds(1)
 
     init(_ recipe: BatchClaim, _ claimed: [Claimed], _ session: Session, file: String, line: Int) {
         self.recipe = recipe
@@ -76,9 +75,7 @@ public final class ClaimedBatch: Sendable {
     }
 
     deinit {
-        let (rest, loss) = core.withLock { core in
-            (core.isTakenAway ? [] : core.places.indices.filter { core.places[$0] != .released }, core.tenure.loss)
-        }
+        let (rest, loss) = core.withLock { ($0.rest, $0.tenure.loss) }
         if loss == nil, core.withLock(\.hasAny) {
             recipe.client.configuration.logger.report(
                 .warning, "a batch was dropped without release(): its items are released now",
@@ -208,7 +205,7 @@ public final class ClaimedBatch: Sendable {
             if holdsNothing { letGo() }
             done.resolve(())
         }
-        let timer = TimerThread.shared.schedule(at: .now + Self.patience) { done.resolve(()) }
+        let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.patience) { done.resolve(()) }
         await done.value()
         TimerThread.shared.cancel(timer)
     }

@@ -18,21 +18,10 @@ protocol LeaseHolder: Tenured where Event == LeaseEvent {
 }
 
 extension LeaseHolder {
-    /// The time that a body has to stop if it is told at the last moment.
-    private static var timeToStop: Duration { .seconds(1) }
-
     /// Tells everybody of a loss, and releases what is left of the lock when the lease is over.
-    ///
-    /// Without the release, a program that keeps the lost lease would keep the lock from all others for as long as the
-    /// session lives. A body that runs under the lease is waited for.
     func lost(_ reason: LossReason) {
         tellLoss(reason)
-        // ``takeAway(after:)`` follows after a time that the holder was told.
-        guard reason != .heldTooLong else { return }
-        TimerThread.shared.schedule(at: max(contender.validUntil, .now + Self.timeToStop)) { [weak self] in
-            guard let self, withTenure(\.bodyStage) == .notBegun else { return }
-            requestRelease()
-        }
+        cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() }
     }
 
     /// Reports a body that still runs when its time to stop is over, although its lease was lost. Its work may clash

@@ -58,7 +58,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
 
     /// The streams and handlers that have to be told of a loss.
     struct Loss: Sendable {
-        fileprivate let reason: LossReason
+        let reason: LossReason
         fileprivate let streams: [Stream]
         fileprivate let handlers: [LossHandler]
         fileprivate let hold: ObservedHold?

@@ -77,6 +77,24 @@ extension Tenured {
         if isOver { hold.ended(isLost: true) }
     }
 
+    // MARK: After a loss
+
+    /// The time that a holder has to stop if it is told at the last moment.
+    static var timeToStop: Duration { .seconds(1) }
+
+    /// Calls `remove` when the holder has had its time to stop, unless there is a body, whose end removes the znodes.
+    ///
+    /// Without this, a program that keeps what it has lost would block all others for as long as the session lives.
+    func cleanUp(
+        after reason: LossReason, validUntil: ContinuousClock.Instant, _ remove: @escaping @Sendable (Self) -> Void
+    ) {
+        // ``takeAway(after:)`` follows after a time that the holder was told.
+        guard reason != .heldTooLong else { return }
+        schedule(at: max(validUntil, .now + Self.timeToStop)) { holder in
+            if holder.withTenure({ $0.bodyStage }) == .notBegun { remove(holder) }
+        }
+    }
+
     // MARK: Longest hold
 
     /// Limits how long something is held, so that a holder that is alive but stuck does not block the others for ever.

@@ -171,4 +171,52 @@ import ZooKeeperTestKit
             #expect(left == [], comment)
         }
     }
+
+    /// The session goes on, and the lost batch stays in a variable.
+    @Test(.allowsForLateness(of: .milliseconds(200))) func aLostBatchThatIsKeptGoesToOthers() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(4))) { client in
+            let jobs = try client.batchClaim("/jobs")
+            let session = client.sessionID
+            await #expect(throws: LockError.self) {
+                try await jobs.withBatch(of: ["running"], upTo: 1) { running in
+                    let kept = try await jobs.claim(["kept"], upTo: 1)
+                    // A task of its own, which the loss does not cancel.
+                    try await Task {
+                        try await ensemble.disconnect(client)
+                        for batch in [running, kept] { for await _ in batch.events {} }
+                        try await ensemble.reconnect(client)
+                        try await within(.seconds(20)) {
+                            try await untilChildren(of: NodePath("/jobs/claims"), client) { $0 < 2 }
+                        }
+                        // The item of a body that still runs stays.
+                        let next = try await jobs.claim(["running", "kept"], upTo: 2)
+                        #expect(next.items.map(\.id) == ["kept"] && next.items.map(\.attempt) == [2])
+                        #expect(client.sessionID == session)
+                        await kept.release()
+                        try await client.commit(next.guard(Transaction(), for: "kept"))
+                        await next.release()
+                    }.value
+                }
+            }
+        }
+    }
+
+    /// Items are given back some hundreds at a time, and the claim waits a second for that.
+    @Test func aLargeClaimThatFailsLeavesNothing() async throws {
+        try await MemoryEnsemble().with { client in
+            let items = (0...800).map(String.init)
+            try await client.ensureExists(NodePath("/jobs/attempts"))
+            try await client.create(NodePath("/jobs/attempts/800"), data: Array("foreign".utf8))
+            let begin = ContinuousClock.now
+            await #expect(throws: LockError.self) {
+                try await client.batchClaim("/jobs").claim(items, upTo: items.count, timeout: .seconds(60))
+            }
+            let took = ContinuousClock.now - begin
+            let claims = try NodePath("/jobs/claims")
+            let left = try await client.exists(claims)?.numChildren ?? 0
+            #expect(left == 0 || took >= .seconds(1), "\(left) left after \(took)")
+            try await expectNobodyLeft(at: claims, client)
+        }
+    }
 }
