@@ -94,12 +94,12 @@ extension ProcessTurns {
             let now = now
             step { $0.machine.woken(at: now) }
         }
-        let isOver = state.withLock { state in
-            guard state.machine.wakesAt == due else { return true }
-            state.timer = timer
-            return false
+        let needless = state.withLock { state -> TimerThread.ID? in
+            guard state.machine.wakesAt == due else { return timer }
+            defer { state.timer = timer }
+            return state.timer
         }
-        if isOver { TimerThread.shared.cancel(timer) }
+        if let needless { TimerThread.shared.cancel(needless) }
     }
 
     func perform(_ work: [Work]) {

@@ -132,12 +132,12 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         guard case .held(entry, _) = node else { return }
         if rules.grantsAfterLoss { return }
         node = .none
+        wakesAt = nil
         if let holder {
             // The znode may still exist, and be in the way of others, until the body of the turn has ended.
             losing.insert(holder)
             actions.append(.lose(holder, reason))
         } else {
-            wakesAt = nil
             actions.append(.giveBack(node: entry))
         }
         holder = nil

@@ -91,4 +91,28 @@ import ZooKeeperTestKit
         }
         while forgotten != nil { try await Task.sleep(for: .milliseconds(5)) }
     }
+
+    /// The timer of the first turn's linger time is still set during the second turn.
+    @Test(arguments: [false, true])
+    func aClientThatIsClosedDuringATurnIsForgotten(lingersInAnotherSession: Bool) async throws {
+        weak var forgotten: ZooKeeperClient?
+        let ensemble = MemoryEnsemble()
+        do {
+            let client = try await ensemble.connect()
+            forgotten = client
+            let lock = try client.lock("/lock", options: options(linger: .seconds(600)))
+            try await lock.withLock { _ in }
+            let lease = try await lock.acquire()
+            if lingersInAnotherSession {
+                try await ensemble.expireSession(of: client)
+                for await _ in lease.events {}
+                try await lock.withLock { _ in }
+            }
+            await client.close()
+            await lease.release()
+        }
+        let limit = ContinuousClock.now + .seconds(30)
+        while forgotten != nil, .now < limit { try await Task.sleep(for: .milliseconds(5)) }
+        #expect(forgotten == nil)
+    }
 }
