@@ -59,7 +59,8 @@ extension Session {
         let period: Duration
         /// The time between a proof and the one that confirms it: a little more than ``LeaseClock/proofSpacing``.
         let confirmation: Duration
-        /// The shortest time from the start of the latest proof to the end of a lease that counts as fresh.
+        /// The shortest time from the start of the latest proof to the end of a lease that counts as fresh: the time
+        /// until the next proof, a standstill of a quarter of the session timeout, and the default stop margin.
         let freshness: Duration
         /// The time between two checks of whether there is a connection.
         let lookout: Duration
@@ -70,7 +71,7 @@ extension Session {
             least = max(stopMargin, min(settings.leastForHolder, timeout / 3)) + clock.proofSpacing * 1.5
             period = timeout / 6
             confirmation = clock.proofSpacing * 1.05
-            freshness = timeout / 3
+            freshness = period + timeout / 4 + timeout / 20
             lookout = timeout / 20
         }
     }

@@ -89,6 +89,18 @@ import Testing
             write()
         }
 
+        /// The servers answer a holder's proof only after so many seconds.
+        mutating func standStill(for seconds: Double) {
+            let end = now + seconds
+            if let deadline = upkeep.deadline, deadline <= at(end) { lost = lost ?? end }
+            let due = max(at(now), upkeep.nextQuestion ?? start)
+            if due < at(end) {
+                (upkeep.lastQuestion, upkeep.lastProof) = (due, due)
+                upkeep.answered(from: due, to: at(end), isProof: true)
+            }
+            now = end
+        }
+
         private mutating func answer(isProof: Bool) {
             upkeep.answered(from: at(now), to: at(now + 0.01), isProof: isProof)
             now += 0.01
@@ -162,5 +174,20 @@ import Testing
         course.reconnect(after: silence)
         course.pass(until: course.now + 30)
         #expect(course.lost == nil, "silent for \(silence) s of 12")
+    }
+
+    /// A quarter of the session timeout from an age of a tenth of it, and an eighth until then.
+    @Test(arguments: 1...26) func aLeaseSurvivesAStandstillWheneverItBegins(halvesOfASecond: Int) {
+        var course = idle(for: halvesOfASecond)
+        course.write()
+        _ = course.provenNode(isHeld: true)
+        let grant = course.now
+        for tenthsOfASecond in 0..<120 {
+            course.pass(until: grant + Double(tenthsOfASecond) / 10)
+            var stalled = course
+            stalled.standStill(for: tenthsOfASecond < 12 ? 1.5 : 3)
+            stalled.pass(until: stalled.now + 12)
+            #expect(stalled.lost == nil, "at an age of \(tenthsOfASecond) tenths of a second")
+        }
     }
 }
