@@ -17,7 +17,7 @@ public import ZooKeeper
 /// Each contender's znode is named `_c_<uuid>-permits-<count>-<number>`, so a listing shows who holds permits: every
 /// contender whose own permits, together with those of all contenders ahead, are at most the number of permits in all.
 /// The first contender that waits watches the whole queue. Each one behind it watches only its predecessor, which tells
-/// it when it has been granted its own permits. So a release wakes two contenders, however many wait.
+/// it when it has been granted its own permits. So a release wakes the contenders that it lets in, and one more.
 ///
 /// A holder that asks for more permits waits, perhaps for itself. With ``DistributedLock/Options/isReentrant``, a
 /// `withPermits` inside the body of another one shares its permits, if they are enough. If they are not, it waits for

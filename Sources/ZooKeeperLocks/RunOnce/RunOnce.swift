@@ -107,7 +107,7 @@ public struct RunOnce: Sendable {
     /// - Parameters:
     ///   - timeout: The longest time to wait for somebody else's result or for the turn to compute, including the
     ///     servers' answers; `nil` for no limit. Zero waits only for the servers, not for other processes. The timeout
-    ///     does not limit the computation.
+    ///     stops counting once it is the caller's turn to compute.
     ///   - isolation: The actor that `compute` runs on: that of the caller.
     ///   - file: The file of the call, named in the log if the lease for the computation is dropped.
     ///   - line: The line of the call, for the same.
