@@ -45,6 +45,8 @@ struct Guardian {
     private var isOutlived = false
     /// Whether the lock was lost while the command ran.
     var isLost = false
+    /// Whether the command was asked to give up the leadership.
+    private var isResigning = false
     private var reserve: ProcessReserve
     private var hadTerminal = false
     /// Whether the command had the terminal when it ended.
@@ -137,6 +139,11 @@ struct Guardian {
         case .stop:
             // If the command has just ended by itself, there is nothing left to stop.
             if start != nil { refuse() } else if child != nil { beginStop(overdue: false) }
+        case .resign:
+            guard start != nil || child != nil else { return }
+            isResigning = true
+            tell(.resigning)
+            carryOut(.signal(start?.stopSignal ?? stopSignal))
         }
     }
 
@@ -151,7 +158,7 @@ struct Guardian {
     }
 
     private mutating func refuse() {
-        (start, signals, stop) = (nil, [], StopPlan())
+        (start, signals, stop, isResigning) = (nil, [], StopPlan(), false)
         tell(.refused)
     }
 
@@ -212,12 +219,12 @@ struct Guardian {
     }
 
     /// Deals with the processes that the command has left behind. A command that ended by itself left them on purpose,
-    /// so they are waited for only on demand. The processes of a command that was killed are ended: otherwise they
-    /// would go on working after the next holder has begun.
+    /// so they are waited for only on demand. The processes of a command that was killed, or has resigned, are ended:
+    /// otherwise they would go on working after the next holder has begun.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants else { return finish(status, left: 0) }
         if WaitStatus(status).endedBy != nil { return endAll() }
-        guard waitsForAll else { return finish(status, left: 0) }
+        guard waitsForAll else { return isResigning ? endAll() : finish(status, left: 0) }
         // Each of these processes that ends leads here again.
         guard !isOutlived else { return }
         isOutlived = true
@@ -235,7 +242,7 @@ struct Guardian {
         child = nil
         self.status = nil
         stop = StopPlan()
-        isLost = false
+        (isLost, isResigning) = (false, false)
         (hadTerminal, endedWithTerminal, isOutlived) = (false, false, false)
     }
 

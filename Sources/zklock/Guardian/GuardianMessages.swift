@@ -14,6 +14,8 @@ enum GuardianOrder: Hashable, Sendable {
     case resume
     /// The lock is lost: end all processes.
     case stop
+    /// Somebody wants the leadership: ask the command to end, and when it has, end what it leaves behind.
+    case resign
 
     struct Start: Hashable, Sendable {
         var path: String
@@ -46,6 +48,7 @@ enum GuardianOrder: Hashable, Sendable {
         case .ready: "ready"
         case .resume: "resume"
         case .stop: "stop"
+        case .resign: "resign"
         }
     }
 
@@ -70,6 +73,7 @@ enum GuardianOrder: Hashable, Sendable {
         case ("ready", 1): self = .ready
         case ("resume", 1): self = .resume
         case ("stop", 1): self = .stop
+        case ("resign", 1): self = .resign
         default: return nil
         }
     }
@@ -87,6 +91,8 @@ enum GuardianReport: Hashable, Sendable {
     /// All processes were asked to end. If `overdue` is set, the reason is that the lease was running out, and not an
     /// order.
     case stopping(overdue: Bool)
+    /// The order to resign came before the command had ended by itself.
+    case resigning
     /// The command has ended by itself, and the guardian waits for the processes that it has started.
     case outlived
     /// The remaining processes are being killed.
@@ -105,6 +111,7 @@ enum GuardianReport: Hashable, Sendable {
         case .failed(let code): "failed \(code)"
         case .suspended(let signal): "suspended \(signal)"
         case .stopping(let overdue): "stopping \(overdue)"
+        case .resigning: "resigning"
         case .outlived: "outlived"
         case .killing: "killing"
         case .ended(let status, let stopped, let left, let hadTerminal):
@@ -121,6 +128,7 @@ enum GuardianReport: Hashable, Sendable {
         case ("failed", 2): self = .failed(number ?? 0)
         case ("suspended", 2): self = .suspended(number ?? 0)
         case ("stopping", 2): self = .stopping(overdue: fields[1] == "true")
+        case ("resigning", 1): self = .resigning
         case ("outlived", 1): self = .outlived
         case ("killing", 1): self = .killing
         case ("ended", 5):

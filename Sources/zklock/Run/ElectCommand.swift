@@ -16,7 +16,8 @@ struct ElectCommand: ParsableCommand {
             it away, everything that the command has started is asked to end (SIGTERM) and killed after --kill-after, \
             as with `zklock run`. Then zklock queues again, behind the others, and starts the command anew when it is \
             elected. When somebody asks for the leadership (`zklock revoke`), the command gets a SIGTERM, and when it \
-            has ended, zklock queues again as well. --signal names another signal for both cases.
+            has ended, zklock ends what it has left behind (or waits for that, with --wait-for-all) and queues again \
+            as well. --signal names another signal for both cases.
 
             A command that ends by itself gives up the leadership for good: zklock exits as the command did, and the \
             next candidate is elected. A service manager that restarts zklock (systemd, with Restart=always) makes it \

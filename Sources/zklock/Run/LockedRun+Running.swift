@@ -71,8 +71,13 @@ extension LockedRun {
         }
         if let kept { return kept }
         voice.error("\(plan.path): asked to give up the lock \(request); the command is asked to end")
-        isStopping = true
-        guardian.send(.signal(plan.stopSignal.number))
+        if plan.isElection {
+            // The command may just have ended by itself, so another term follows only if the guardian confirms this.
+            guardian.send(.resign)
+        } else {
+            isStopping = true
+            guardian.send(.signal(plan.stopSignal.number))
+        }
         return nil
     }
 
@@ -93,6 +98,7 @@ extension LockedRun {
                 overdue
                     ? "\(plan.path): the servers have not answered for too long; the command is asked to end"
                     : "\(plan.path): the lock is lost (\(lossText)); the command is asked to end")
+        case .resigning: isStopping = true
         case .outlived: voice.detail("the command has ended; what it has started is waited for")
         case .killing: voice.detail("killing the processes that are left")
         case .ended(let status, let stopped, let left, let hadTerminal):
