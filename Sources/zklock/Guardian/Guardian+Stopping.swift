@@ -58,6 +58,7 @@ extension Guardian {
     mutating func beginStop(overdue: Bool) {
         guard !isLost else { return }
         isLost = true
+        takeTerminalFromLeader()
         if !stop.hasBegun { endAll() }
         tell(.stopping(overdue: overdue))
     }

@@ -38,7 +38,7 @@ extension LockedRun {
                 // In a pipeline, other processes of the job may use the terminal. The command then gets it when it asks
                 // for it.
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
-                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll),
+                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll, isElection: plan.isElection),
             with: lease, every: timeout / 40)
         return nil
     }
@@ -107,13 +107,13 @@ extension LockedRun {
             }
             let status = WaitStatus(status)
             voice.detail("the command ended with \(status.exitCode)")
+            // A SIGINT that zklock has sent did not come from the terminal, and the rest of the job goes on.
+            let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
+            let ending = RunEnding(status, hadTerminal: hadTerminal && !isOwnSignal)
+            let isInterrupted = interruption != nil || ending == .interrupted(tellingJob: true)
             // A command that was asked to give up the leadership, and did, stands for election again, as after a loss.
-            guard plan.isElection, isStopping, interruption == nil, left == 0 else {
-                if stopped || isLastResort { return RunEnding(.lost) }
-                // A SIGINT that zklock has sent did not come from the terminal, and the rest of the job goes on.
-                let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
-                let isByTerminal = hadTerminal && !isOwnSignal
-                return keep(RunEnding(status, hadTerminal: isByTerminal))
+            guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
+                return stopped || isLastResort ? RunEnding(.lost) : keep(ending)
             }
             campaignAgain()
         case nil:

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import TestSupport
 import Testing
 import ZooKeeper
@@ -24,6 +25,49 @@ import ZooKeeperLocks
                     _ in _ = try await zklock.run(["revoke", "/x"])
                 }
                 #expect(ended.status == 3 && ended.output == "ready\ngone\n", "\(ended.output) \(ended.error)")
+            }
+        }
+    }
+
+    /// The command dies of Ctrl-C, or handles it, or has claimed the terminal again by then.
+    @Test(arguments: [("", 130), ("$SIG{INT} = sub { exit 4 }", 4), ("system 'stty', 'sane'", 130)])
+    func ctrlCEndsTheCandidacyOfALeaderThatIsSteppingDown(whenAsked: String, status: Int) async throws {
+        try await SharedServer.withRoot { configuration in
+            let zklock = try Zklock(configuration)
+            try await withDirectory { directory in
+                let script = """
+                    mkdir '\(directory)/first-term' or exit 3;
+                    $SIG{TERM} = sub { \(whenAsked); print "stepping down\\n" };
+                    print "begun\\n";
+                    select undef, undef, undef, 0.02 while -d '\(directory)';
+                    """
+                try Data(script.utf8).write(to: URL(filePath: "\(directory)/script"))
+                try await PseudoTerminal.with(zklock) { terminal in
+                    terminal.enter("\"$ZKLOCK\" elect /x -- perl \(directory)/script")
+                    try await terminal.shows("begun")
+                    _ = try await zklock.run(["revoke", "/x"])
+                    try await terminal.shows("stepping down")
+                    terminal.type("\u{3}")
+                    terminal.enter("echo status $?, fin\"\"ished")
+                    try await terminal.shows(", finished")
+                    #expect(terminal.text.contains("status \(status), finished"), "\(terminal.text)")
+                }
+            }
+        }
+    }
+
+    @Test func aLeaderThatHasLostMayTidyUpTheTerminal() async throws {
+        try await SharedServer.withRoot { configuration in
+            try await PseudoTerminal.with(try Zklock(configuration)) { terminal in
+                let script =
+                    #"trap "stty sane && echo ti""dy; exit" TERM; echo be""gun; while :; do sleep 0.02; done"#
+                terminal.enter("\"$ZKLOCK\" elect --kill-after 6s /x -- bash -c '\(script)'")
+                try await terminal.shows("begun")
+                try await ZooKeeperClient.with(configuration) { client in
+                    try await client.delete(try #require(try await client.queue(of: NodePath("/x")).holder).node)
+                }
+                try await terminal.shows("begun", times: 2)
+                #expect(terminal.text.contains("tidy"), "\(terminal.text)")
             }
         }
     }
