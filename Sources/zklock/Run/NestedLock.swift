@@ -31,7 +31,7 @@ struct NestedLock: Hashable, Sendable {
     /// How a run is affected by a lock around it.
     private enum Effect { case none, onlyTries, neverGranted }
 
-    private func effect(on plan: RunPlan) -> Effect {
+    private func effect(on plan: RunPlan, _ client: ZooKeeperClient) async -> Effect {
         // A run that does not wait simply finds the lock taken.
         guard path == plan.path, plan.timeout != .zero else { return .none }
         switch plan.share {
@@ -40,7 +40,11 @@ struct NestedLock: Hashable, Sendable {
             guard ["__READ__", "__rlock__"].contains(where: { node.name.contains($0) }) else { return .neverGranted }
             // A writer that is ahead waits for the reader around. With a timeout, the wait ends in any case.
             return plan.timeout == nil ? .onlyTries : .none
-        case .permits(let permits, _): return permits == 1 ? .neverGranted : .none
+        case .permits(1, _): return .neverGranted
+        case .permits(_, replacing: 1):
+            // The former number applies until the path is changed.
+            return (try? await client.queue(of: path).permits) == 1 ? .neverGranted : .none
+        case .permits: return .none
         }
     }
 
@@ -54,7 +58,7 @@ struct NestedLock: Hashable, Sendable {
     static func check(_ plan: RunPlan, _ client: ZooKeeperClient) async throws(LockError) -> Bool {
         var onlyTries = false
         for lock in all {
-            let effect = lock.effect(on: plan)
+            let effect = await lock.effect(on: plan, client)
             // If something is wrong with the servers, the wait itself reports it.
             guard effect != .none, let stat = try? await client.exists(lock.node), stat.ephemeralOwner != 0 else {
                 continue

@@ -226,6 +226,19 @@ import ZooKeeperTestKit
             }
         }
     }
+
+    @Test func aNestedRunIsRefusedWhileTheFormerSinglePermitApplies() async throws {
+        try await SharedServer.withRoot { configuration in
+            let run = "\"$ZKLOCK\" run --timeout 30s --permits 3 --replacing 1 /x --"
+            let script = """
+                \(run) \(run) echo no; echo $?
+                "$ZKLOCK" change --permits 3 /x
+                \(run) \(run) echo yes
+                """
+            let ended = try await Shell.run("bash", script, Zklock(configuration))
+            #expect(ended.output == "125\nyes\n" && ended.error.contains("ZKLOCK_NODES"), "\(ended.error)")
+        }
+    }
 }
 
 extension String {
