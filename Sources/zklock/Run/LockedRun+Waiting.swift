@@ -105,18 +105,27 @@ extension LockedRun {
 
     mutating func failure(_ error: any Error) async -> RunEnding {
         if let interruption { return RunEnding(signal: interruption) }
-        guard case LockError.timedOut(let path, let ahead, let holder) = error else {
+        guard case LockError.timedOut(_, let ahead, let holder) = error else {
             voice.error("\(error)")
             return RunEnding(.failed)
         }
         isLate = true
         let known = if let holder { holder } else { await self.holder() }
-        return conflict(.timedOut(path, ahead: ahead, holder: known))
+        return notObtained(ahead: ahead, holder: known)
     }
 
     /// Reports that the lock was not obtained. If the exit status is 0, that counts as a success and needs no message:
-    /// cron sends a mail for each line.
-    private func conflict(_ error: LockError) -> RunEnding {
+    /// cron sends a mail for each line. A wait that ends without servers is never a success, since nobody may be
+    /// doing the job.
+    private func notObtained(ahead: Int?, holder: Holder?) -> RunEnding {
+        let ahead = ahead ?? self.ahead
+        // A run that only tries gets here only by an answer of the servers.
+        let isConflict = plan.timeout == .zero || ahead != nil && client?.state == .connected
+        if plan.conflictExitCode == 0, !isConflict {
+            voice.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
+            return RunEnding(.failed)
+        }
+        let error = LockError.timedOut(plan.path, ahead: ahead, holder: holder)
         if plan.conflictExitCode == 0 { voice.detail("\(error)") } else { voice.error("\(error)") }
         return .exit(plan.conflictExitCode)
     }
@@ -146,6 +155,6 @@ extension LockedRun {
         guard lease == nil, client != nil, interruption == nil else { return nil }
         isLate = true
         let holder = queue?.holder.map { Holder($0) }
-        return conflict(.timedOut(plan.path, ahead: own.flatMap { queue?.ahead(of: $0) }, holder: holder))
+        return notObtained(ahead: own.flatMap { queue?.ahead(of: $0) }, holder: holder)
     }
 }

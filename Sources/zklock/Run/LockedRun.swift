@@ -45,6 +45,8 @@ struct LockedRun {
     var onlooker: Task<Void, Never>?
     var queue: QueueSnapshot?
     var own: NodePath?
+    /// The number of contenders ahead, when the servers last told it.
+    var ahead: Int?
     /// Whether a log has been told whom this run waits for.
     var isAnnounced = false
     /// The signal that asked zklock to end, whether or not it could be passed on to a command. No other term follows.
@@ -98,7 +100,7 @@ struct LockedRun {
             isConnected = state == .connected
             showWaiting()
         case .position(let position):
-            own = position.node
+            (own, ahead) = (position.node, position.ahead)
             guard lease == nil, position.ahead > 0 else { break }
             voice.detail("\(position.ahead) ahead of \(position.node)")
             look()

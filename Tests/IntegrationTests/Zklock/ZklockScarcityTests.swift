@@ -2,6 +2,7 @@ import Glibc
 import TestSupport
 import Testing
 import ZooKeeper
+import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
@@ -98,6 +99,29 @@ import ZooKeeperTestKit
             let others = ended.output.split(separator: "\n").filter { !$0.hasSuffix(" ps") }
             #expect(ended.status == 0 && others == [], "\(ended.output) \(ended.error)")
             #expect(ended.output.contains(" ps"))
+        }
+    }
+
+    @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [false, true])
+    func aTimeoutIsASuccessOnlyWhileTheServersAreThere(areThere: Bool) async throws {
+        try await SharedServer.withRoot { configuration in
+            try await FaultProxy.with(to: SharedServer.server.value) { proxy in
+                let zklock = try Zklock(.quiet(proxy.connectString + configuration.servers.drop { $0 != "/" }))
+                try await ZooKeeperClient.with(configuration) { client in
+                    let lease = try await client.lock("/x").acquire()
+                    let ended = try await zklock.run(
+                        ["run", "-v", "--timeout", "6s", "--conflict-exit-code", "0", "/x", "--", "false"],
+                        onError: [
+                            "1 ahead": { _ in
+                                guard !areThere else { return }
+                                await proxy.refuse()
+                                await proxy.cut()
+                            }
+                        ])
+                    #expect(ended.status == (areThere ? 0 : 125), "\(ended.error)")
+                    await lease.release()
+                }
+            }
         }
     }
 }
