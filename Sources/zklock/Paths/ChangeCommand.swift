@@ -13,7 +13,8 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             of the old programs is gone, this command makes the new number apply. It waits like a contender that wants \
             all permits, or all stripes.
 
-            The exit status is 124 if its turn has not come in time. Nothing has changed then.
+            The exit status is 124 if its turn has not come in time. Nothing has changed then. The timeout includes \
+            the search for a server, which gets at least 2s and at most 10s. If none answers, the status is 125.
 
             Examples:
               zklock change --permits 7 /locks/encoders
@@ -43,7 +44,12 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
     }
 
     func run() async throws {
-        let client = try await ZooKeeperClient.connect(try connection.configuration())
+        let begin = ContinuousClock.now
+        var configuration = try connection.configuration()
+        // Servers that are well must not seem dead because of a very short timeout.
+        if let timeout { configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, .seconds(2))) }
+        let client = try await ZooKeeperClient.connect(configuration)
+        let timeout = timeout.map { $0 == .zero ? $0 : max(.milliseconds(1), begin + $0 - .now) }
         do throws(LockError) {
             if let permits {
                 try await client.changePermits(of: path.string, to: permits, timeout: timeout)

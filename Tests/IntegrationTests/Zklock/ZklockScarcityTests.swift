@@ -124,4 +124,13 @@ import ZooKeeperTestKit
             }
         }
     }
+
+    @Test func theTimeoutOfAChangeCoversTheConnection() async throws {
+        try await FaultProxy.with(to: SharedServer.server.value) { proxy in
+            await proxy.refuse()
+            let zklock = try Zklock(.quiet(proxy.connectString))
+            let ended = try await zklock.run(["change", "--permits", "2", "--timeout", "3s", "/x"])
+            #expect(ended.status == 125 && ended.error.contains("answered within 3"), "\(ended.error)")
+        }
+    }
 }
