@@ -30,6 +30,7 @@ extension LockedRun {
                 await lease?.release()
                 let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
                 feed.yield(.connected(client))
+                await plan.warnIfPathIsOpen(client)
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.tries : 0
                 if tries > 0 { plan.timeout = .zero }

@@ -46,6 +46,17 @@ struct RunPlan: Sendable {
     /// Returns the message that the command cannot be run.
     func refusal(_ code: Int32) -> String { "cannot run \(program): \(String(cString: strerror(code)))" }
 
+    /// Warns if the lock is meant to be private, but its path exists and gives rights to everybody.
+    func warnIfPathIsOpen(_ client: ZooKeeperClient) async {
+        // If something is wrong with the servers, the wait itself reports it.
+        guard acl == [.creator], let found = try? await client.acl(of: path).acl,
+            found.contains(where: { $0.scheme == ACL.open.scheme })
+        else { return }
+        voice.error(
+            "\(path): --private does not protect this lock, since its path exists and gives rights to everybody: "
+                + "choose another path, or change its ACL")
+    }
+
     /// Waits for the lock.
     ///
     /// - Parameter start: When the wait began.

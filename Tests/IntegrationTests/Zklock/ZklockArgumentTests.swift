@@ -93,4 +93,17 @@ import ZooKeeperLocks
         #expect(refusals.count == 1, "\(ended.error)")
         #expect(!ended.error.contains("retcode"), "\(ended.error)")
     }
+
+    @Test func aPrivateRunWarnsOfAnOpenPath() async throws {
+        try await SharedServer.withRoot { configuration in
+            let script = """
+                export ZKLOCK_AUTH=me:secret
+                "$ZKLOCK" run /open -- true
+                for lock in /open /own /own; do "$ZKLOCK" run --private $lock -- echo ran; done
+                """
+            let ended = try await Shell.run("bash", script, Zklock(configuration))
+            #expect(ended.output == "ran\nran\nran\n")
+            #expect(ended.error.contains("/open: --private") && !ended.error.contains("/own"), "\(ended.error)")
+        }
+    }
 }
