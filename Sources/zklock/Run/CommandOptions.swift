@@ -101,6 +101,7 @@ struct CommandOptions: ParsableArguments {
             label: label ?? command.first.map { String($0.split(separator: "/").last ?? "") },
             acl: isPrivate ? [.creator] : [.open],
             killAfter: killAfter,
+            isKillAfterChosen: self.killAfter != nil,
             ignoresRevocation: ignoreRevocation,
             stopSignal: signal,
             waitsForAll: waitForAll,

@@ -22,8 +22,8 @@ extension LockedRun {
         let killAfter = min(plan.killAfter, RunPlan.killShare(of: timeout))
         let margin = RunPlan.margin(of: timeout)
         if killAfter < plan.killAfter {
-            voice.detail(
-                "with a session timeout of \(timeout.brief) the command is killed after \(killAfter.brief)")
+            let text = "--kill-after is cut to \(killAfter.brief): the session timeout is only \(timeout.brief)"
+            if plan.isKillAfterChosen { voice.error(text) } else { voice.detail(text) }
         }
         voice.detail("obtained \(lease.node) after \((grant - begin).brief), token \(lease.fencingToken)")
         Task { [feed] in

@@ -22,6 +22,8 @@ struct RunPlan: Sendable {
     var acl: [ACL]
     var conflictExitCode = ExitStatus.notObtained.rawValue
     var killAfter: Duration
+    /// Whether the command line names `killAfter`.
+    var isKillAfterChosen = false
     var ignoresRevocation = false
     /// The signal that asks the command to end.
     var stopSignal = StopSignal.usual

@@ -106,4 +106,11 @@ import ZooKeeperLocks
             #expect(ended.error.contains("/open: --private") && !ended.error.contains("/own"), "\(ended.error)")
         }
     }
+
+    @Test func aKillAfterThatTheServersCutIsReported() async throws {
+        try await SharedServer.withRoot { configuration in
+            let ended = try await Zklock(configuration).run(["run", "--kill-after", "20s", "/x", "--", "true"])
+            #expect(ended.status == 0 && ended.error.contains("--kill-after is cut to 6"), "\(ended.error)")
+        }
+    }
 }
