@@ -44,15 +44,14 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     private static let ownName = "bench-" + String(UInt64.random(in: 0 ... .max), radix: 36)
 
     func run() async throws {
+        // A reader that leaves early, such as `head`, must not end zklock before it has deleted its znodes.
+        signal(SIGPIPE, SIG_IGN)
         let configuration = try connection.configuration()
         var clients: [ZooKeeperClient] = []
         let error: (any Error)?
         do {
             for _ in 0..<sessions { clients.append(try await ZooKeeperClient.connect(configuration)) }
-            let writes = try await writing(clients[0])
-            tell("write a znode", writes)
-            tell("take and release a free lock", try await taking(clients[0]), asLongAs: 2, writes)
-            tell("hand over, \(sessions) sessions", try await handingOver(clients), asLongAs: 1, writes)
+            try await measure(clients)
             error = nil
         } catch let failure {
             error = failure
@@ -68,6 +67,15 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
         }
         for client in clients { await client.close() }
         if let error { throw ZklockError("\(error)") }
+    }
+
+    /// Takes the measurements, for as long as their results can be written.
+    private func measure(_ clients: [ZooKeeperClient]) async throws {
+        let writes = try await writing(clients[0])
+        guard tell("write a znode", writes),
+            tell("take and release a free lock", try await taking(clients[0]), asLongAs: 2, writes)
+        else { return }
+        _ = tell("hand over, \(sessions) sessions", try await handingOver(clients), asLongAs: 1, writes)
     }
 
     private struct Times: Sendable {
@@ -132,9 +140,11 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     }
 
     /// - Parameter expected: As long as how many writes it should take.
-    private func tell(_ what: String, _ times: Times, asLongAs expected: Int? = nil, _ writes: Times? = nil) {
+    /// - Returns: Whether more may follow.
+    private func tell(_ what: String, _ times: Times, asLongAs expected: Int? = nil, _ writes: Times? = nil) -> Bool {
         guard let median = times.percentile(50), let slowest = times.percentile(99) else {
-            return Zklock.complain("\(what): not once; choose a longer --duration")
+            Zklock.complain("\(what): not once; choose a longer --duration")
+            return true
         }
         let (count, rate) = (times.times.count, Double(times.times.count) * 1000 / times.elapsed.milliseconds)
         var line = "\(what): p50 \(median.brief), p99 \(slowest.brief), \(Int(rate)) a second (\(count) times)"
@@ -142,7 +152,7 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
             let ratio = (median / write * 10).rounded() / 10
             line += "; as long as \(ratio) writes, expected \(expected)"
         }
-        Zklock.show(line + "\n")
+        return Zklock.show(line + "\n")
     }
 }
 

@@ -76,4 +76,17 @@ import ZooKeeperTestKit
             }
         }
     }
+
+    @Test func aBenchThatNobodyReadsLeavesNothing() async throws {
+        try await SharedServer.withRoot { configuration in
+            // `yes` ends when the reader is gone.
+            let script = """
+                { yes 2> /dev/null; env --default-signal=PIPE "$ZKLOCK" bench --duration 100ms; echo $? >&2; } | true
+                """
+            let ended = try await Shell.run("bash", script, Zklock(configuration))
+            #expect(ended.error == "0\n")
+            let left = try await ZooKeeperClient.with(configuration) { try await $0.children(.root) }
+            #expect(left == [])
+        }
+    }
 }
