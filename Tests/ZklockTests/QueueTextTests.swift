@@ -68,4 +68,13 @@ import ZooKeeper
         let line = WaitingLine.text(queue, own: queue.entries[1].node, waited: .seconds(61))
         #expect(line == "zklock: /l: 1 ahead, held by web1:12, waiting for 1 min 1 s")
     }
+
+    @Test func nothingIsMadeUpAboutAContenderThatMayNotBeRead() throws {
+        let name = try #require(ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000000"))
+        let hidden = QueueEntry(name, at: try NodePath("/l/\(name.string)"), Stat(), data: nil)
+        #expect(QueueText.who(hidden) == "\(name.string) (no right to read it)")
+        let table = QueueText.table(QueueSnapshot(path: try NodePath("/l"), entries: [hidden]), now: 61_000)
+        #expect(table.contains("holds  0      ?  "), "\(table)")
+        #expect(HoldingSince.moment(name, hidden, parent: Stat(), record: nil) == nil)
+    }
 }

@@ -17,6 +17,7 @@ enum HoldingSince {
     ///   - record: The data of the path, in the same version.
     /// - Returns: Milliseconds since 1970, by the servers' clock; `nil` if the moment cannot be known.
     static func moment(_ head: ContenderName, _ entry: QueueEntry, parent: Stat, record: ParentData?) -> Int64? {
+        guard !entry.isHidden else { return nil }
         if head.sequence.rawValue == 0 || parent.pzxid == entry.fencingToken.rawValue { return entry.entered }
         guard case .ours(let lastHead?, _)? = record, entry.claim == .exclusive, lastHead.claim == .exclusive,
             lastHead.sequence.rawValue &+ 1 == head.sequence.rawValue

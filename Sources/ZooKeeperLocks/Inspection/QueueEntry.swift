@@ -39,6 +39,9 @@ public struct QueueEntry: Hashable, Sendable {
     /// The request to give up that was in the contender's znode when it was read; `nil` if there was none.
     public var revocation: RevocationRequest?
 
+    /// Whether the servers reveal nothing about the znode but its name; see ``fencingToken``.
+    package var isHidden: Bool { fencingToken.rawValue == 0 }
+
     init(_ name: ContenderName, at node: NodePath, _ stat: Stat, data: [UInt8]?) {
         self.node = node
         naming = Naming(name)

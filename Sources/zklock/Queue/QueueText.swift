@@ -89,7 +89,7 @@ enum QueueText {
 
     /// Returns how long ago a contender entered. The clocks of the server and of this machine may differ a little.
     private static func age(_ entry: QueueEntry, _ now: Int64) -> String {
-        Duration.seconds(max(0, (now - entry.entered) / 1000)).brief
+        entry.isHidden ? "?" : Duration.seconds(max(0, (now - entry.entered) / 1000)).brief
     }
 
     /// Describes the holder of a lock, for a message.
@@ -97,7 +97,8 @@ enum QueueText {
 
     /// Describes a contender. The text may have control characters, which are replaced when it is printed.
     static func who(_ entry: QueueEntry) -> String {
-        entry.description + (entry.session == 0 ? " (stays until it is deleted by hand)" : "")
+        if entry.isHidden { return "\(entry) (no right to read it)" }
+        return entry.description + (entry.session == 0 ? " (stays until it is deleted by hand)" : "")
             + (entry.revocation == nil ? "" : " (asked to give up)")
     }
 
