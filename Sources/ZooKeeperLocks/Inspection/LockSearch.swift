@@ -88,7 +88,10 @@ private enum LockSearch {
             .map { path.appending(unchecked: $0) }
         for (index, name) in names.contenders.enumerated() {
             guard let holder = try await QueueReader.entry(name, at: path, client) else { continue }
-            let lock = LockSummary(path: path, holder: holder, waiting: names.contenders.count - index - 1)
+            let claims = names.contenders[index...].map(\.claim)
+            let permits = claims.count > 1 ? try await QueueReader(client, path).permits(names.contenders) : nil
+            let waiting = claims.count - QueueSnapshot.holderCount(of: claims, permits: permits)
+            let lock = LockSummary(path: path, holder: holder, waiting: waiting)
             return Finding(lock: lock, beneath: beneath)
         }
         return Finding(lock: nil, beneath: beneath)

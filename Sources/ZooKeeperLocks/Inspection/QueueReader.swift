@@ -27,7 +27,7 @@ struct QueueReader: Sendable {
     }
 
     /// Returns the number of permits if the names of the contenders are those of a semaphore.
-    private func permits(_ names: [ContenderName]) async throws(ZooKeeperError) -> Int? {
+    func permits(_ names: [ContenderName]) async throws(ZooKeeperError) -> Int? {
         guard names.contains(where: { if case .permits = $0.claim { true } else { false } }) else { return nil }
         do throws(ZooKeeperError) {
             return ParentData(try await client.get(path).data).permits

@@ -34,18 +34,23 @@ public struct QueueSnapshot: Hashable, Sendable {
 
     /// All contenders that hold, in order. Only readers and contenders of a semaphore can hold together.
     public var holders: ArraySlice<QueueEntry> {
-        switch entries.first?.claim {
-        case .read?: entries.prefix { $0.claim == .read }
-        case .permits?: entries.prefix(holdersOfPermits)
-        case .exclusive?, .write?: entries.prefix(1)
-        case nil: []
+        entries.prefix(Self.holderCount(of: entries.lazy.map(\.claim), permits: permits))
+    }
+
+    /// Returns how many contenders hold in a queue with these claims.
+    static func holderCount(of claims: some Collection<Claim>, permits: Int?) -> Int {
+        switch claims.first {
+        case .read?: claims.prefix { $0 == .read }.count
+        case .permits?: holders(of: permits ?? 0, among: claims)
+        case .exclusive?, .write?: 1
+        case nil: 0
         }
     }
 
-    private var holdersOfPermits: Int {
-        var left = permits ?? 0
-        let count = entries.prefix { entry in
-            guard case .permits(let taken) = entry.claim, taken <= left else { return false }
+    private static func holders(of permits: Int, among claims: some Collection<Claim>) -> Int {
+        var left = permits
+        let count = claims.prefix { claim in
+            guard case .permits(let taken) = claim, taken <= left else { return false }
             left -= taken
             return true
         }.count
@@ -75,7 +80,7 @@ public struct LockSummary: Hashable, Sendable {
     public var path: NodePath
     /// The contender that holds the lock, or the first of those that do.
     public var holder: QueueEntry
-    /// The number of contenders that wait behind the holder.
+    /// The number of contenders that wait. Those that hold together with ``holder`` do not count.
     public var waiting: Int
 
     /// Creates a summary, for tests.

@@ -229,4 +229,22 @@ import ZooKeeperTestKit
             #expect(left == [])
         }
     }
+
+    @Test func thoseWhoHoldTogetherAreNotListedAsWaiting() async throws {
+        try await SharedServer.withRoot { configuration in
+            try await ZooKeeperClient.with(configuration) { client in
+                let (semaphore, lock) = (try client.semaphore("/x", permits: 3), try client.readWriteLock("/y"))
+                let leases = try await [
+                    semaphore.acquire(permits: 2), semaphore.acquire(),
+                    lock.readLock.acquire(), lock.readLock.acquire(),
+                ]
+                async let waiter = semaphore.acquire()
+                _ = try await Zklock.queue(client) { $0.entries.count == 3 }
+                let listed = try await Zklock(configuration).run(["ls", "--json"]).output
+                #expect(listed.contains(#""/x","waiting":1,"#) && listed.contains(#""/y","waiting":0,"#), "\(listed)")
+                for lease in leases { await lease.release() }
+                try await waiter.release()
+            }
+        }
+    }
 }
