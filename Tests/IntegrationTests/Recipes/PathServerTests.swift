@@ -57,7 +57,9 @@ import ZooKeeperTestKit
                 let held = try await new.acquire(permits: 2)
                 let waiter = Task { try await new.acquire() }
                 try await untilChildren(of: old.path, client, count: 3)
-                let early = try await zklock.run(["change", "--permits", "2", "--timeout", "100ms", "/permits"])
+                let early = try await zklock.runUntilServed([
+                    "change", "--permits", "2", "--timeout", "100ms", "/permits",
+                ])
                 #expect(early.status == 124, "\(early.error)")
                 let change = Task { try await zklock.run(["change", "--permits", "2", "/permits"]) }
                 try await untilChildren(of: old.path, client, count: 4)
