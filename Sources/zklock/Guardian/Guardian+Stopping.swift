@@ -58,7 +58,6 @@ extension Guardian {
     mutating func beginStop(overdue: Bool) {
         guard !isLost else { return }
         isLost = true
-        takeTerminalFromLeader()
         if !stop.hasBegun { endAll() }
         tell(.stopping(overdue: overdue))
     }

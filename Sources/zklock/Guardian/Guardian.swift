@@ -41,7 +41,6 @@ struct Guardian {
     var stop = StopPlan()
     private(set) var stopSignal = SIGTERM
     private var waitsForAll = false
-    private var isElection = false
     /// Whether the command has ended, and other processes are waited for.
     private var isOutlived = false
     /// Whether the lock was lost while the command ran.
@@ -143,7 +142,6 @@ struct Guardian {
         case .resign:
             guard start != nil || child != nil else { return }
             isResigning = true
-            takeTerminalFromLeader()
             tell(.resigning)
             carryOut(.signal(start?.stopSignal ?? stopSignal))
         }
@@ -165,7 +163,7 @@ struct Guardian {
     }
 
     private mutating func begin(_ start: GuardianOrder.Start) {
-        (stopSignal, waitsForAll, isElection) = (start.stopSignal, start.waitsForAll, start.isElection)
+        (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
         setenv("ZKLOCK_PATH", start.path, 1)
         // `NestedLock.all` is evaluated here, while the variables are still those of the zklock around.
         setenv(NestedLock.variable, NestedLock.nodes(and: start.node), 1)
@@ -204,7 +202,7 @@ struct Guardian {
     }
 
     private mutating func suspended(by signal: Int32) {
-        guard let child else { return }
+        guard let child, !stop.hasBegun else { return }
         let isForeground = terminal?.group == child
         if let terminal, !isForeground, terminal.isWithJob, signal == SIGTTIN || signal == SIGTTOU {
             // The command was not given the terminal, since other processes of the job may use it. But it needs it.
@@ -214,7 +212,7 @@ struct Guardian {
         }
         // Somebody else has suspended the command, and resumes it with a SIGCONT. It holds the lock until then.
         if signal == SIGSTOP, !isForeground { return }
-        guard terminal != nil, !stop.hasBegun else { return }
+        guard terminal != nil else { return }
         hadTerminal = isForeground
         if isForeground { terminal?.takeBack(from: child) }
         tell(.suspended(signal))
@@ -246,14 +244,6 @@ struct Guardian {
         stop = StopPlan()
         (isLost, isResigning) = (false, false)
         (hadTerminal, endedWithTerminal, isOutlived) = (false, false, false)
-    }
-
-    /// Lets Ctrl-C reach zklock while a leader steps down: otherwise zklock would take the command's end for the one
-    /// that it has asked for, and start it anew. A command that needs the terminal gets it again.
-    mutating func takeTerminalFromLeader() {
-        guard isElection, let child else { return }
-        // A command that has ended already did so with the terminal, perhaps by Ctrl-C.
-        if status == nil { terminal?.takeBack(from: child) } else { takeTerminalBack() }
     }
 
     private mutating func takeTerminalBack() {

@@ -33,8 +33,6 @@ enum GuardianOrder: Hashable, Sendable {
         var stopSignal = SIGTERM
         /// Whether the lock is held until everything that the command has started has ended.
         var waitsForAll = false
-        /// Whether another term may follow this one.
-        var isElection = false
     }
 
     var text: String {
@@ -44,7 +42,6 @@ enum GuardianOrder: Hashable, Sendable {
             [
                 "start", start.path, start.node, start.token, "\(start.deadline)", "\(start.killAfter)",
                 "\(start.margin)", "\(start.takesTerminal)", "\(start.stopSignal)", "\(start.waitsForAll)",
-                "\(start.isElection)",
             ].joined(separator: "\n")
         case .extend(let deadline): "extend\n\(deadline)"
         case .signal(let number): "signal\n\(number)"
@@ -58,16 +55,15 @@ enum GuardianOrder: Hashable, Sendable {
     init?(text: String) {
         let fields = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         switch (fields.first, fields.count) {
-        case ("start", 11):
+        case ("start", 10):
             guard let deadline = Int64(fields[4]), let killAfter = Int64(fields[5]), let margin = Int64(fields[6]),
                 let takesTerminal = Bool(fields[7]), let stopSignal = Int32(fields[8]),
-                let waitsForAll = Bool(fields[9]), let isElection = Bool(fields[10])
+                let waitsForAll = Bool(fields[9])
             else { return nil }
             self = .start(
                 Start(
                     path: fields[1], node: fields[2], token: fields[3], deadline: deadline, killAfter: killAfter,
-                    margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll,
-                    isElection: isElection))
+                    margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll))
         case ("extend", 2):
             guard let deadline = Int64(fields[1]) else { return nil }
             self = .extend(deadline)

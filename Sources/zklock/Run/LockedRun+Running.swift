@@ -38,7 +38,7 @@ extension LockedRun {
                 // In a pipeline, other processes of the job may use the terminal. The command then gets it when it asks
                 // for it.
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
-                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll, isElection: plan.isElection),
+                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll),
             with: lease, every: timeout / 40)
         return nil
     }

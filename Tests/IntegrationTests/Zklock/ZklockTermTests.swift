@@ -29,9 +29,8 @@ import ZooKeeperLocks
         }
     }
 
-    /// The command dies of Ctrl-C, or handles it, or has claimed the terminal again by then.
-    @Test(arguments: [("", 130), ("$SIG{INT} = sub { exit 4 }", 4), ("system 'stty', 'sane'", 130)])
-    func ctrlCEndsTheCandidacyOfALeaderThatIsSteppingDown(whenAsked: String, status: Int) async throws {
+    @Test(arguments: ["", "system 'stty', 'sane'"])
+    func ctrlCEndsTheCandidacyOfALeaderThatIsSteppingDown(whenAsked: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -50,18 +49,20 @@ import ZooKeeperLocks
                     terminal.type("\u{3}")
                     terminal.enter("echo status $?, fin\"\"ished")
                     try await terminal.shows(", finished")
-                    #expect(terminal.text.contains("status \(status), finished"), "\(terminal.text)")
+                    #expect(terminal.text.contains("status 130, finished"), "\(terminal.text)")
                 }
             }
         }
     }
 
-    @Test func aLeaderThatHasLostMayTidyUpTheTerminal() async throws {
+    /// `timeout` ignores SIGTTOU, so zklock would not learn that its child needs the terminal.
+    @Test(arguments: ["", "timeout --foreground 600"])
+    func aLeaderThatHasLostMayTidyUpTheTerminal(wrapper: String) async throws {
         try await SharedServer.withRoot { configuration in
             try await PseudoTerminal.with(try Zklock(configuration)) { terminal in
                 let script =
-                    #"trap "stty sane && echo ti""dy; exit" TERM; echo be""gun; while :; do sleep 0.02; done"#
-                terminal.enter("\"$ZKLOCK\" elect --kill-after 6s /x -- bash -c '\(script)'")
+                    #"trap "trap \"\" TERM; stty sane && echo ti""dy; exit" TERM; echo be""gun; while :; do sleep 0.02; done"#
+                terminal.enter("\"$ZKLOCK\" elect --kill-after 6s /x -- \(wrapper) bash -c '\(script)'")
                 try await terminal.shows("begun")
                 try await ZooKeeperClient.with(configuration) { client in
                     try await client.delete(try #require(try await client.queue(of: NodePath("/x")).holder).node)
