@@ -47,9 +47,10 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         let begin = ContinuousClock.now
         var configuration = try connection.configuration()
         // Servers that are well must not seem dead because of a very short timeout.
-        if let timeout { configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, .seconds(2))) }
+        let least = Duration.seconds(2)
+        if let timeout { configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, least)) }
         let client = try await ZooKeeperClient.connect(configuration)
-        let timeout = timeout.map { $0 == .zero ? $0 : max(.milliseconds(1), begin + $0 - .now) }
+        let timeout = timeout.map { max(min($0, least), begin + $0 - .now) }
         do throws(LockError) {
             if let permits {
                 try await client.changePermits(of: path.string, to: permits, timeout: timeout)

@@ -119,14 +119,14 @@ extension LockedRun {
     /// cron sends a mail for each line. A wait that ends without servers is never a success, since nobody may be
     /// doing the job.
     private func notObtained(ahead: Int?, holder: Holder?) -> RunEnding {
-        let ahead = ahead ?? self.ahead
+        let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A run that only tries gets here only by an answer of the servers.
-        let isConflict = plan.timeout == .zero || ahead != nil && client?.state == .connected
+        let isConflict = plan.timeout == .zero || hasWaited && client?.state == .connected
         if plan.conflictExitCode == 0, !isConflict {
             voice.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
             return RunEnding(.failed)
         }
-        let error = LockError.timedOut(plan.path, ahead: ahead, holder: holder)
+        let error = LockError.timedOut(plan.path, ahead: ahead ?? self.ahead, holder: holder)
         if plan.conflictExitCode == 0 { voice.detail("\(error)") } else { voice.error("\(error)") }
         return .exit(plan.conflictExitCode)
     }
