@@ -7,7 +7,7 @@ extension SessionKeeper {
     var prefixLength: Int { servers.chroot == .root ? 0 : servers.chroot.string.utf8.count }
 
     func resolve(_ servers: ConnectString) -> HostResolver.Answer {
-        let answer = HostResolver.resolve(servers.servers)
+        let answer = lookUp(servers.servers)
         for (server, reason) in answer.failures {
             logger.report(
                 .warning, "host not found",

@@ -42,6 +42,7 @@ final class SessionKeeper: Sendable {
     let configuration: ZooKeeperClient.Configuration
     /// Makes the transport of each session; `nil` for the C client.
     let makeTransport: (@Sendable () -> any Transport)?
+    let lookUp: @Sendable ([ConnectString.Server]) -> HostResolver.Answer
     let core: Locked<Core>
     let metrics = ClientMetrics()
     let broadcast: StateBroadcast
@@ -54,12 +55,14 @@ final class SessionKeeper: Sendable {
     init(
         _ configuration: ZooKeeperClient.Configuration,
         _ servers: ConnectString,
-        makeTransport: (@Sendable () -> any Transport)? = nil
+        makeTransport: (@Sendable () -> any Transport)? = nil,
+        lookUp: @escaping @Sendable ([ConnectString.Server]) -> HostResolver.Answer = HostResolver.resolve
     ) {
         self.configuration = configuration
         broadcast = StateBroadcast(metrics)
         logOutlet = LogOutlet(configuration.logger)
         self.makeTransport = makeTransport
+        self.lookUp = lookUp
         core = Locked(Core(servers: servers, credentials: configuration.credentials))
         DetachedThread.start("zk-open") { self.open(retryAfter: .milliseconds(100)) }
     }
