@@ -79,6 +79,13 @@ struct RequestTable {
         return true
     }
 
+    /// Removes a request that nobody waits for and that will get no answer. Returns the watch that it was to set.
+    mutating func removeAbandoned(_ id: RequestID) -> WatchID? {
+        guard case .abandoned(let details) = slots[id.key] else { return nil }
+        _ = slots.remove(id.key)
+        return details.watch
+    }
+
     func contains(_ id: RequestID) -> Bool {
         if case .waiting = slots[id.key] { true } else { false }
     }

@@ -148,11 +148,10 @@ extension Session {
             for (index, (id, request)) in parked.enumerated() where !hand(request, id, epoch: nil) {
                 // The session has ended or the connection is lost again. The event that says which will arrive on this
                 // very thread.
-                core.withLock { core in
-                    for (id, request) in parked[(index + 1)...] where core.requests.unmarkSent(id) {
-                        core.parked.append((id, request))
-                    }
+                let followers = core.withLock { core in
+                    parked[(index + 1)...].flatMap { takeBack($0.request, $0.id, &core) }
                 }
+                disappoint(followers)
                 return nil
             }
         }
@@ -172,18 +171,27 @@ extension Session {
                 complete(id, .failure(refusal))
                 return true
             }
-            let (isOver, nextEpoch) = core.withLock { core -> (Bool, UInt64?) in
-                if case .ended = core.link { return (true, nil) }
+            let (isOver, nextEpoch, followers) = core.withLock { core -> (Bool, UInt64?, [WatchTable.Answer]) in
+                if case .ended = core.link { return (true, nil, []) }
                 // The next connection may be open already, and would not ask for what is parked from here on.
-                if core.link == .connected, let epoch, core.epoch != epoch { return (false, core.epoch) }
-                if core.requests.unmarkSent(id) { core.parked.append((id, request)) }
-                return (false, nil)
+                if core.link == .connected, let epoch, core.epoch != epoch { return (false, core.epoch, []) }
+                return (false, nil, takeBack(request, id, &core))
             }
+            disappoint(followers)
             if isOver { complete(id, .failure(refusal)) }
             guard let nextEpoch else { return false }
             epoch = nextEpoch
         }
         return true
+    }
+
+    /// Parks a request that counted as sent, but that the transport has not taken.
+    ///
+    /// - Returns: the handlers of those that relied on its watch, if its caller has given up in the meantime.
+    private func takeBack(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.Answer] {
+        if let watch = core.requests.removeAbandoned(id) { return core.watches.withdraw(watch) }
+        if core.requests.unmarkSent(id) { core.parked.append((id, request)) }
+        return []
     }
 
     /// Receives the answer to a request from the transport.

@@ -62,4 +62,31 @@ import Testing
         let expected = RequestFailure(.sessionExpired, wasNeverSent: true)
         #expect(answers.withLock { $0 } == [.failure(expected)])
     }
+
+    /// No answer comes for such a request, so nobody may go on waiting for its watch.
+    ///
+    /// - Parameter ahead: how many requests wait for the connection ahead of it; `nil` if there is a connection.
+    @Test(arguments: [nil, 0, 1]) func aRequestThatIsCancelledMeanwhileWithdrawsItsWatch(ahead: Int?) async throws {
+        let session = try Session.connected(over: transport, isConnected: ahead == nil)
+        defer { session.end(.closed) }
+        let (node, told, mayAsk) = (NodePath(unchecked: "/node"), Recorder<Bool>(), Promise<Void>())
+        let watch = try session.reserveWatch(on: node, by: .get) { _ in }
+        _ = try session.joinWatch(
+            on: node, child: "", handler: { _ in }, answer: { told.append((try? $0.get()) != nil) })
+        if ahead == 1 { submit(session) }
+        let asking = Task {
+            await mayAsk.value()
+            return await session.perform(.get(node, watch: watch), deadline: .now + Session.testTimeout)
+        }
+        refuse()
+        transport.whenRefusing.withLock { $0 = { asking.cancel() } }
+        mayAsk.resolve(())
+        if ahead != nil {
+            while session.core.withLock({ $0.parked.last?.request.watch == nil }) { await Task.yield() }
+            session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        }
+        #expect(await asking.value == .failure(RequestFailure(.cancelled)))
+        #expect(told.all == [false])
+        #expect(session.core.withLock { $0.watches.count == 0 && $0.requests.count == $0.parked.count })
+    }
 }
