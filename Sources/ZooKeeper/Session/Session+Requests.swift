@@ -147,9 +147,12 @@ extension Session {
             if parked.isEmpty { return epoch }
             for (index, (id, request)) in parked.enumerated() where !hand(request, id, epoch: nil) {
                 // The session has ended or the connection is lost again. The event that says which will arrive on this
-                // very thread.
+                // very thread. These requests, which may be credentials, stay ahead of those that have come since.
                 let followers = core.withLock { core in
-                    parked[(index + 1)...].flatMap { takeBack($0.request, $0.id, &core) }
+                    let later = core.parked
+                    core.parked = []
+                    defer { core.parked += later }
+                    return parked[index...].flatMap { takeBack($0.request, $0.id, &core) }
                 }
                 disappoint(followers)
                 return nil
@@ -161,7 +164,7 @@ extension Session {
     /// because the session has ended or the connection is lost, waits until that is reported.
     ///
     /// - Parameter epoch: the number of the connection that the request is meant for, or `nil` if that one is still
-    ///   being opened.
+    ///   being opened. The caller then has to park a request that is not taken.
     @discardableResult
     private func hand(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
         var epoch = epoch
@@ -173,8 +176,9 @@ extension Session {
             }
             let (isOver, nextEpoch, followers) = core.withLock { core -> (Bool, UInt64?, [WatchTable.Answer]) in
                 if case .ended = core.link { return (true, nil, []) }
+                guard let epoch else { return (false, nil, []) }
                 // The next connection may be open already, and would not ask for what is parked from here on.
-                if core.link == .connected, let epoch, core.epoch != epoch { return (false, core.epoch, []) }
+                if core.link == .connected, core.epoch != epoch { return (false, core.epoch, []) }
                 return (false, nil, takeBack(request, id, &core))
             }
             disappoint(followers)

@@ -24,4 +24,24 @@ import Testing
         }
         session.end(.closed)
     }
+
+    @Test func credentialsStayAheadWhenTheFirstConnectionBreaksAtOnce() throws {
+        let transport = RecordingTransport()
+        let session = try Session(
+            over: .other(transport), timeout: Session.testTimeout,
+            credentials: ["shop", "bank"].map { .digest(user: $0, password: "secret") }, logger: Logger(label: "test")
+        ) { _, _ in }
+        let deadline = ContinuousClock.now + Session.testTimeout
+        session.submit(.sync(.root), deadline: deadline) { _ in }
+        let early = session.core.withLock { $0.parked.map(\.id) }
+        transport.refusal.withLock { $0 = Refusal(code: .connectionLost, mayBeExecuted: false) }
+        transport.whenRefusing.withLock { $0 = { session.submit(.getACL(.root), deadline: deadline) { _ in } } }
+        session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        session.linkChanged(.disconnected)
+        transport.refusal.withLock { $0 = nil }
+        transport.whenRefusing.withLock { $0 = {} }
+        session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        #expect(Array(transport.ids.dropLast()) == early)
+        session.end(.closed)
+    }
 }
