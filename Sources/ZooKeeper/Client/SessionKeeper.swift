@@ -180,11 +180,15 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    /// Adds a credential for all later sessions.
-    func remember(_ credential: Credential) {
+    /// Adds a credential that was accepted in `session` for all later sessions.
+    ///
+    /// Fails if the session has ended. The next one may be open already, so the credential has yet to be sent there.
+    func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
         core.withLock { core in
+            if case .ended(let code) = session.link { return .failure(RequestFailure(code, wasNeverSent: true)) }
             if !core.credentials.contains(credential) { core.credentials.append(credential) }
             if !core.accepted.contains(credential) { core.accepted.append(credential) }
+            return .success(())
         }
     }
 

@@ -33,8 +33,12 @@ extension ZooKeeperClient {
     public func authenticate(_ credential: Credential) async throws(ZooKeeperError) {
         // The C client would keep each one, and send all of them at every reconnect.
         if state != .closed, keeper.core.withLock({ $0.accepted.contains(credential) }) { return }
-        _ = try await perform(.authenticate(credential))
-        keeper.remember(credential)
+        let request = Request.authenticate(credential)
+        if let flaw = request.flaw(prefixLength: keeper.prefixLength) { throw flaw }
+        try await perform(request.operation, request.path, mayRepeat: false) { session, deadline in
+            let result = await session.perform(request, deadline: deadline)
+            return result.flatMap { _ in keeper.remember(credential, acceptedIn: session) }
+        }
     }
 
     /// Waits until the server that this client is connected to has caught up with the leader. The next read then sees
