@@ -48,6 +48,7 @@ extension SessionKeeper {
             return core.scout
         }
         former?.end(.closed)
+        catchUp(scout, openedWith: servers)
         if !session.hasLostConnection(epoch) || broadcast.state == .closed { scout.end(.closed) }
     }
 

@@ -3,6 +3,13 @@ import Logging
 
 /// Handles changes to the ensemble's members and their addresses during a session.
 extension SessionKeeper {
+    /// The calls of ``update(_:)``, which are numbered as they begin.
+    struct Updates {
+        var begun: UInt64 = 0
+        /// The latest one that has taken effect, and the addresses that it found.
+        var applied: (number: UInt64, addresses: [String]) = (0, [])
+    }
+
     /// The number of bytes that the root of the client adds to each path.
     var prefixLength: Int { servers.chroot == .root ? 0 : servers.chroot.string.utf8.count }
 
@@ -19,17 +26,32 @@ extension SessionKeeper {
     /// Replaces the members to connect to. The current connection is kept if its server is among them, unless the C
     /// client moves it for balance.
     func update(_ servers: ConnectString) async throws(ZooKeeperError) {
+        let number = updates.withLock { updates in
+            updates.begun += 1
+            return updates.begun
+        }
         let answer = Promise<HostResolver.Answer>()
         DetachedThread.start("zk-resolve") { answer.resolve(self.resolve(servers)) }
         let resolved = await answer.value()
         guard !resolved.addresses.isEmpty else {
             throw ZooKeeperError(.hostNotFound, operation: "update servers", detail: resolved.reasons)
         }
-        let sessions = core.withLock { core in
-            core.servers = servers
-            return [core.session, core.scout]
+        updates.withLock { updates in
+            guard number > updates.applied.number else { return }
+            updates.applied = (number, resolved.addresses)
+            let sessions = core.withLock { core in
+                core.servers = servers
+                return [core.session, core.scout]
+            }
+            for session in sessions { session?.carrier.bridge?.setHosts(resolved.addresses) }
         }
-        for session in sessions { session?.carrier.bridge?.setHosts(resolved.addresses) }
+    }
+
+    /// Gives a new session the addresses of an update that it has missed while it was being opened.
+    func catchUp(_ session: Session, openedWith servers: ConnectString) {
+        updates.withLock { updates in
+            if self.servers != servers { session.carrier.bridge?.setHosts(updates.applied.addresses) }
+        }
     }
 
     /// Resolves the host names again, repeatedly, while there is no connection. The servers may have moved to other
@@ -43,10 +65,11 @@ extension SessionKeeper {
         TimerThread.shared.schedule(at: .now + max(.seconds(1), session.timeout / 6)) { [weak self, weak session] in
             guard let self, let session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-resolve") {
-                let servers = self.servers
-                let answer = self.resolve(servers)
-                // This may have taken long, and others may have been named meanwhile.
-                if session.hasLostConnection(epoch), servers == self.servers, !answer.addresses.isEmpty {
+                let update = self.updates.withLock { $0.applied.number }
+                let answer = self.resolve(self.servers)
+                self.updates.withLock { updates in
+                    // This may have taken long, and others may have been named meanwhile.
+                    guard session.hasLostConnection(epoch), updates.applied.number == update else { return }
                     // A name that is not found at the moment does not mean that its server is gone.
                     let isPartial = !answer.failures.isEmpty
                     session.carrier.bridge?.setHosts(answer.addresses, keepingOthers: isPartial)

@@ -44,6 +44,9 @@ final class SessionKeeper: Sendable {
     let makeTransport: (@Sendable () -> any Transport)?
     let lookUp: @Sendable ([ConnectString.Server]) -> HostResolver.Answer
     let core: Locked<Core>
+    /// Held while sessions are given addresses, so that older ones never follow newer ones. It is taken before `core`,
+    /// which the timer thread needs and which therefore must not wait for the C client.
+    let updates = Locked(Updates())
     let metrics = ClientMetrics()
     let broadcast: StateBroadcast
     let logOutlet: LogOutlet
@@ -151,8 +154,7 @@ final class SessionKeeper: Sendable {
                 observer: { [weak self] session, event in self?.sessionChanged(session, event) })
             adopt(session)
             opening.resolve(session)
-            // The servers may have been replaced in the meantime, when there was no session to pass them to.
-            if self.servers != servers { session.carrier.bridge?.setHosts(resolve(self.servers).addresses) }
+            catchUp(session, openedWith: servers)
             lookAgain(session, epoch: 0)
         } catch {
             opening.resolve(nil)

@@ -115,7 +115,7 @@ public final class ZooKeeperClient: Sendable {
     /// has grown, shrunk or moved.
     ///
     /// The client disconnects from a server that is not in the new list. It may also move to another server for
-    /// balance.
+    /// balance. If calls overlap, the list of the one that began last applies, unless that call throws.
     ///
     /// - Parameter servers: the members of the ensemble, as in ``Configuration/servers``, with the same root or none.
     /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString` or `hostNotFound`; nothing has changed then.
