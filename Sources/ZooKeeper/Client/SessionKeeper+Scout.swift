@@ -84,9 +84,14 @@ extension SessionKeeper {
     }
 
     private func compare(_ session: Session, _ epoch: UInt64, with scout: Session, _ connection: UInt64) {
+        let handshakes = session.core.withLock { $0.handshakes }
         TimerThread.shared.schedule(at: .now + Self.patience(session)) { [weak self] in
             guard let self, session.hasLostConnection(epoch), scout.link == .connected, scout.epoch == connection else {
                 return
+            }
+            // A server that has accepted the session in the meantime, however briefly, does not refuse it.
+            guard session.end(.sessionExpired, if: { $0.handshakes == handshakes && $0.epoch == epoch }) else {
+                return compare(session, epoch, with: scout, connection)
             }
             logger.report(
                 .warning,
@@ -98,7 +103,6 @@ extension SessionKeeper {
                 metadata: [
                     "zookeeper.session": .string(session.id.hexadecimal), "zookeeper.server": "\(scout.server ?? "?")",
                 ])
-            session.end(.sessionExpired)
         }
     }
 }

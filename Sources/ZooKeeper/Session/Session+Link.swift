@@ -26,6 +26,7 @@ extension Session {
         switch change {
         case .connected(let id, let timeout, let server):
             guard timeout > .zero, timeout <= Self.longestTimeout else { return end(.notZooKeeper) }
+            core.withLock { $0.handshakes += 1 }
             if let epoch = openLink(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
         case .disconnected:
             let isNews = core.withLock { core in

@@ -39,6 +39,9 @@ package final class Session: Sendable {
         var watches: WatchTable
         var link = Link.connecting
         var epoch: UInt64 = 0
+        /// How often a server has accepted the session. Unlike `epoch`, this counts a connection from its first moment,
+        /// and also one that is lost before the parked requests are sent.
+        var handshakes: UInt64 = 0
         var id: Int64 = 0
         var timeout: Duration
         var server: String?
@@ -198,9 +201,15 @@ package final class Session: Sendable {
     /// within a moment. So if the session is closed while its connection is lost, the handle waits for the next one,
     /// for up to a second.
     package func end(_ code: ZooKeeperError.Code) {
+        _ = end(code) { _ in true }
+    }
+
+    /// Ends the session if `condition` holds, with no change in between. Returns whether this call has ended it.
+    func end(_ code: ZooKeeperError.Code, if condition: @Sendable (Core) -> Bool) -> Bool {
         let ended = core.withLock {
             core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], waits: Bool)? in
             if case .ended = core.link { return nil }
+            guard condition(core) else { return nil }
             let waits = code == .closed && core.link == .suspended
             core.link = .ended(code)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
@@ -210,7 +219,7 @@ package final class Session: Sendable {
             core.parked = []
             return (core.requests.removeAll(), core.watches.removeAll(), waits)
         }
-        guard let ended else { return }
+        guard let ended else { return false }
         core.withLock(\.shutdown)?.isOver.resolve(())
         notify(.ended(code))
         for entry in ended.requests {
@@ -222,5 +231,6 @@ package final class Session: Sendable {
             carrier.close()
             closed.resolve(())
         }
+        return true
     }
 }

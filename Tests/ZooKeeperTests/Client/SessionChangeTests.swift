@@ -47,4 +47,35 @@ import Testing
         #expect(presentedIn.all == [1, 2])
         await client.close()
     }
+
+    /// The session does not count as connected until its parked requests are handed over, which fails here.
+    @Test func aSessionThatAServerHasJustAcceptedIsNotGivenUp() async throws {
+        let (sessions, old, link) = (Counter(), Promise<Session>(), Promise<Session.Link>())
+        let timeout = Duration.seconds(1)
+        let client = try await ZooKeeperClient.connect(.quiet("peer:2181", sessionTimeout: timeout)) {
+            let isScout = sessions.add() == 2
+            return Peer { session, request, id in
+                if case .sync = request { return Refusal(code: .connectionLost, mayBeExecuted: false) }
+                guard isScout, let old = old.current, old.core.withLock({ $0.parked.isEmpty }) else {
+                    session.complete(id, .success(.done))
+                    return nil
+                }
+                old.submit(.sync(.root), deadline: .now + Session.testTimeout) { _ in }
+                // The timer thread also compares the two sessions, so the order is the same on a busy machine.
+                TimerThread.shared.schedule(at: .now) {
+                    session.complete(id, .success(.done))
+                    old.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+                    TimerThread.shared.schedule(at: .now + timeout * 3 / 4) { link.resolve(old.link) }
+                }
+                return nil
+            }
+        }
+        let (session, states) = (try #require(client.keeper.currentSession), client.states)
+        old.resolve(session)
+        session.linkChanged(.disconnected)
+        #expect(await link.value() == .suspended)
+        // The session is still given up if no server accepts it after that.
+        _ = await first(of: states) { $0 == .expired }
+        await client.close()
+    }
 }
