@@ -8,6 +8,9 @@ extension Bridge {
     /// its connection if the new list has a server with the same host, whatever the port.
     static let nowhere = "127.255.255.254:1"
 
+    /// The numeric addresses to connect to.
+    var hosts: [String] { handle.withLock { $0.home ?? $0.hosts.addresses } }
+
     /// Replaces the numeric addresses to connect to. The C client may move the connection for balance.
     ///
     /// - Parameter keepsOthers: whether to try the former addresses, too, after the new ones.

@@ -53,11 +53,14 @@ extension SessionKeeper {
     /// The servers keep such a session, but accept no more requests from this handle. So a second handle takes the
     /// session over and is closed. Otherwise the session's ephemeral znodes would stay for the rest of its timeout.
     private func endAtServers(_ session: Session) {
-        guard let identity = session.carrier.bridge?.identity else { return }
+        guard let bridge = session.carrier.bridge, let identity = bridge.identity else { return }
+        // No names are looked up, since closing the client would wait for that. The server that has answered is first.
+        let (known, server) = (bridge.hosts, session.server.map(Bridge.address))
+        let hosts = known.filter { $0 == server } + known.filter { $0 != server }
         let farewell = Promise<Session?>()
         core.withLock { $0.farewell = farewell }
         DetachedThread.start("zk-farewell") { [self] in
-            let twin = try? self.session(takingOver: identity) { twin, event in
+            let twin = try? self.session(takingOver: identity, at: hosts) { twin, event in
                 if case .connected = event { twin.end(.closed) }
             }
             farewell.resolve(twin)

@@ -86,20 +86,16 @@ extension SessionKeeper {
 
     /// Creates a second handle for an existing session.
     func session(
-        takingOver identity: Bridge.Identity, observer: @escaping @Sendable (Session, Session.Event) -> Void
+        takingOver identity: Bridge.Identity, at hosts: [String],
+        observer: @escaping @Sendable (Session, Session.Event) -> Void
     ) throws(ZooKeeperError) -> Session {
-        let bridge = try bridge(resolve(servers), identity: identity)
+        let bridge = try bridge(hosts, identity: identity)
         return try Session(
             over: .bridge(bridge), timeout: configuration.sessionTimeout, logger: logger, observer: observer)
     }
 
-    func bridge(
-        _ answer: HostResolver.Answer, identity: Bridge.Identity? = nil
-    ) throws(ZooKeeperError) -> Bridge {
-        try Bridge(
-            Bridge.Endpoint(
-                hosts: answer.addresses, chroot: Chroot(servers.chroot), identity: identity),
-            log: logOutlet)
+    func bridge(_ hosts: [String], identity: Bridge.Identity? = nil) throws(ZooKeeperError) -> Bridge {
+        try Bridge(Bridge.Endpoint(hosts: hosts, chroot: Chroot(servers.chroot), identity: identity), log: logOutlet)
     }
 }
 

@@ -171,7 +171,7 @@ final class SessionKeeper: Sendable {
         let isFound = !answer.addresses.isEmpty
         core.withLock { $0.obstacle = !isFound && answer.mayPass ? error : nil }
         guard isFound else { throw error }
-        return .bridge(try bridge(answer))
+        return .bridge(try bridge(answer.addresses))
     }
 
     func retry(after pause: Duration) {

@@ -46,7 +46,7 @@ extension ZooKeeperClient {
             if case .ended = session.link { return }
             if Task.isCancelled { throw ZooKeeperError(.cancelled, operation: "expire") }
             let isOver = Promise<Bool>()
-            let twin = try keeper.session(takingOver: identity) { twin, event in
+            let twin = try keeper.session(takingOver: identity, at: bridge.hosts.shuffled()) { twin, event in
                 switch event {
                 case .connected: twin.end(.closed)
                 case .ended(let code): isOver.resolve(code == .sessionExpired)

@@ -1,3 +1,4 @@
+import Locking
 import TestSupport
 import Testing
 
@@ -55,6 +56,19 @@ import Testing
             try await keeper.update(ConnectString("new:1"))
             resolver.mayAnswer.open()
             try await keeper.firstConnection()
+        }
+    }
+
+    /// Closing the client waits for the handle that ends such a session, and must not wait for the resolver.
+    @Test func aSessionWithARefusedCredentialIsEndedWithoutALookUp() async throws {
+        try await withKeeper(of: "first") { keeper, _ in
+            try await keeper.firstConnection()
+            let (session, states) = (try #require(keeper.currentSession), keeper.broadcast.states())
+            let credential = Credential(scheme: "nonsense", data: [1])
+            session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
+            _ = await first(of: states) { $0 == .authenticationFailed }
+            let twin = await keeper.core.withLock(\.farewell)?.value()
+            #expect(twin?.carrier.bridge?.endpoint.hosts == session.carrier.bridge?.endpoint.hosts)
         }
     }
 }
