@@ -52,6 +52,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         let client = try await ZooKeeperClient.connect(configuration)
         let timeout = timeout.map { max(min($0, least), begin + $0 - .now) }
         do throws(LockError) {
+            if timeout == nil { try await NestedLock.checkChange(of: path, client) }
             if let permits {
                 try await client.changePermits(of: path.string, to: permits, timeout: timeout)
             } else if let stripes {

@@ -59,14 +59,26 @@ struct NestedLock: Hashable, Sendable {
         var onlyTries = false
         for lock in all {
             let effect = await lock.effect(on: plan, client)
-            // If something is wrong with the servers, the wait itself reports it.
-            guard effect != .none, let stat = try? await client.exists(lock.node), stat.ephemeralOwner != 0 else {
-                continue
-            }
+            guard effect != .none, await lock.isHeld(client) else { continue }
             if effect == .neverGranted { throw refusal(of: plan) }
             onlyTries = true
         }
         return onlyTries
+    }
+
+    /// Refuses a change of `path` under a lock on that path: a change waits for every holder.
+    static func checkChange(of path: NodePath, _ client: ZooKeeperClient) async throws(LockError) {
+        for lock in all where lock.path == path {
+            guard await lock.isHeld(client) else { continue }
+            throw .wouldDeadlock(
+                path, "the change runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside")
+        }
+    }
+
+    private func isHeld(_ client: ZooKeeperClient) async -> Bool {
+        // If something is wrong with the servers, the wait itself reports it.
+        guard let stat = try? await client.exists(node) else { return false }
+        return stat.ephemeralOwner != 0
     }
 
     static func refusal(of plan: RunPlan) -> LockError {

@@ -227,6 +227,18 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func aChangeUnderALockOnItsPathIsRefused() async throws {
+        try await SharedServer.withRoot { configuration in
+            let script = """
+                "$ZKLOCK" change --stripes 2 /x
+                "$ZKLOCK" run /x -- "$ZKLOCK" change --stripes 3 /x; echo $?
+                "$ZKLOCK" run /other -- "$ZKLOCK" change --stripes 3 /x; echo $?
+                """
+            let ended = try await Shell.run("bash", script, Zklock(configuration))
+            #expect(ended.output == "125\n0\n" && ended.error.contains("ZKLOCK_NODES"), "\(ended.error)")
+        }
+    }
+
     @Test func aNestedRunIsRefusedWhileTheFormerSinglePermitApplies() async throws {
         try await SharedServer.withRoot { configuration in
             let run = "\"$ZKLOCK\" run --timeout 30s --permits 3 --replacing 1 /x --"
