@@ -126,10 +126,15 @@ struct Judge {
 
     /// Whether a holder was stopped late because its whole process did not run.
     func isExcused(_ violation: HistoryVerdict.Violation, on path: String) -> Bool {
+        delayBesidePauses(violation, on: path).map { $0 < .milliseconds(50) } ?? false
+    }
+
+    /// For how much of a late stop the holder's process ran; `nil` for other violations, or if it ran all the time.
+    func delayBesidePauses(_ violation: HistoryVerdict.Violation, on path: String) -> Duration? {
         guard case .lateCancellation(let contender, let delay?) = violation, let stop = end(of: contender, on: path)
-        else { return false }
+        else { return nil }
         let paused = pauses(of: contender, during: (stop - delay)..<stop)
-        return paused > .zero && delay - paused < .milliseconds(50)
+        return paused > .zero ? delay - paused : nil
     }
 
     /// Whether those whom the violation is about were done with the lock before an instant.

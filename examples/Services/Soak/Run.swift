@@ -83,7 +83,10 @@ struct Run: Sendable {
             }
             for violation in history.violations where !judge.isExcused(violation, on: path) {
                 let isOurs = lost[path].map { judge.isBefore($0, violation, on: path) } ?? true
-                let text = "\(path): \(violation)"
+                var text = "\(path): \(violation)"
+                if let delay = judge.delayBesidePauses(violation, on: path) {
+                    text += "; its process stood still for all but \(delay.seconds) s of that"
+                }
                 if isOurs { verdict.violations.append(text) } else { verdict.violationsOfServers.append(text) }
             }
         }

@@ -39,7 +39,7 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(help: "A rule to leave out, to see that this is noticed: tokens, order or writers.")
     var leaveOut: Omission?
 
-    @Option(help: "A new directory for what is written down. (default: one that is thrown away)")
+    @Option(help: "A new directory for what is written down. (default: one that stays only after a violation)")
     var keep: String?
 
     @Flag(help: "Write JSON objects, one a line.")
@@ -70,8 +70,16 @@ struct Soak: AsyncParsableCommand, Sendable {
     private func judgedRun() async throws -> Verdict {
         let directory = keep ?? FileManager.default.temporaryDirectory.appending(path: "soak-\(UUID())").path
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: keep == nil)
-        defer { if keep == nil { try? FileManager.default.removeItem(atPath: directory) } }
-        return try await PartitionableEnsemble.with(seed: seed) { ensemble in
+        var isKept = keep != nil
+        defer { if !isKept { try? FileManager.default.removeItem(atPath: directory) } }
+        var verdict = try await verdict(in: directory)
+        // A seed repeats the faults but not their instants, so only the journals can explain a violation.
+        if !verdict.violations.isEmpty { (isKept, verdict.journals) = (true, directory) }
+        return verdict
+    }
+
+    private func verdict(in directory: String) async throws -> Verdict {
+        try await PartitionableEnsemble.with(seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")
                 return try await Place.with(servers: servers, database: "\(directory)/soak.sqlite") { place in

@@ -23,9 +23,12 @@ struct Verdict: Report.Event {
     var smallestMargin: Double?
     /// How many writes the database has refused, for their old tokens.
     var refusedWrites = 0
+    /// The directory with the workers' journals and the database, if there is a violation.
+    var journals: String?
 
     var description: String {
         var lines = violations.map { "VIOLATION \($0)" } + violationsOfServers.map { "lost by the servers: \($0)" }
+        if let journals { lines.append("the workers' journals and the database are in \(journals)") }
         let margin = smallestMargin.map {
             ", \(expiredHolders) of them at least \($0) s before the lock was given away"
         }

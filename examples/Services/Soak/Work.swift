@@ -205,11 +205,12 @@ struct Work: Sendable {
             try? await Task.sleep(for: length)
             // Without a look at the lease: what the database has to refuse is to come to the database.
             for (path, value) in counters { try? await ledger.end(path, lease.fencingToken, value: value + 1) }
+            // This may wait for a thread, and a cancellation in that time has to be written down, too.
+            renewals.cancel()
+            _ = await renewals.result
         } onCancel: {
             tell(.cancelled(contender))
         }
-        renewals.cancel()
-        _ = await renewals.result
         tell(.bodyEnded(contender))
     }
 

@@ -1,3 +1,4 @@
+import Foundation
 import Subprocess
 import Testing
 
@@ -14,5 +15,8 @@ extension ExampleTests {
         #expect(soak.status == .exited(1))
         let violations = soak.verdict["violations"] as? [String] ?? []
         #expect(violations.contains { $0.contains(rule == "order" ? "/soak/lock" : "/soak/read-write") })
+        let journals = try #require(soak.verdict["journals"] as? String)
+        #expect(try FileManager.default.contentsOfDirectory(atPath: journals).contains { $0.hasSuffix(".journal") })
+        try FileManager.default.removeItem(atPath: journals)
     }
 }
