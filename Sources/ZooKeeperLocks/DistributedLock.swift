@@ -40,7 +40,7 @@ public struct DistributedLock: Sendable {
         /// to yourself, create it first (`ZooKeeperClient.ensureExists`). If an existing path
         /// does not grant enough rights, the error says which one is missing.
         public var acl = Self.open
-        /// Whether the lock is granted only when a second proof has confirmed the lease.
+        /// Whether the lock is granted, and held, only under a lease that a second proof has confirmed.
         ///
         /// Otherwise, a session that was idle is granted a free lock in one round trip, under a *provisional* lease.
         /// That is sound as long as the leader's pings and the followers' relays together are late by less than a third

@@ -12,19 +12,25 @@ extension Session {
 
     package var standing: Standing { core.withLock { $0.lease.standing } }
 
-    /// The instant until which the session is guaranteed to exist; see ``Standing/validUntil``.
-    package var validUntil: Uptime? { core.withLock { $0.lease.clock.validUntil } }
+    /// Returns the instant until which the session is guaranteed to exist; `nil` if nothing has proven it yet.
+    ///
+    /// - Parameter confirmed: Whether only a confirmed lease counts; see ``LeaseClock``.
+    package func validUntil(confirmed: Bool) -> Uptime? { core.withLock { $0.lease.validUntil(confirmed: confirmed) } }
 
     /// Makes the session prove regularly that it exists, and that `node` does.
     ///
     /// The proofs are frequent enough to keep the lease valid for as long as there is a connection: about six writes
     /// per session timeout.
     ///
-    /// - Parameter onEnd: for a znode that holds a grant: called at most once, either when only the stop margin of the
-    ///   lease is left or when the znode turns out to be gone. Runs on the timer thread or on the event loop's.
-    package func keepProven(_ node: NodePath, onEnd: (@Sendable (ProofEnd) -> Void)?) -> ProvenNodeID {
+    /// - Parameters:
+    ///   - confirmed: Whether only a confirmed lease counts for the grant.
+    ///   - onEnd: For a znode that holds a grant: called at most once, either when only the stop margin of the lease is
+    ///     left or when the znode turns out to be gone. Runs on the timer thread or on the event loop's.
+    package func keepProven(
+        _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (ProofEnd) -> Void)?
+    ) -> ProvenNodeID {
         core.withLock { core in
-            let id = core.lease.add(ProvenNode(node: node, onEnd: onEnd))
+            let id = core.lease.add(ProvenNode(node: node, needsConfirmedLease: confirmed, onEnd: onEnd))
             armUpkeep(&core)
             return id
         }
@@ -75,8 +81,7 @@ extension Session {
             core.lease.timer = nil
             if hasNoConnection, let last = core.lease.lastDown { core.lease.clock.sawNoConnection(at: last) }
             core.lease.lastDown = hasNoConnection ? now : nil
-            let isOver = core.lease.deadline.map { $0 <= now } ?? false
-            let ended = isOver ? core.lease.endHoldings() : []
+            let ended = core.lease.endHoldings(at: now)
             let question = core.link == .connected ? self.question(at: now, &core) : nil
             armUpkeep(&core)
             return (ended, question)

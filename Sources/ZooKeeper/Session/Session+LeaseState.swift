@@ -23,8 +23,11 @@ extension Session {
         package var least: Duration
 
         /// Returns whether enough of the lease is left for a new grant. If not, the lease has to be extended first.
+        ///
+        /// - Parameter confirmed: Whether all of the lease has to be confirmed. A confirmed part of a provisional lease
+        ///   may be too short to last until the next proof.
         package func isValid(at now: Uptime, confirmed: Bool = false) -> Bool {
-            guard let until = confirmed ? confirmedUntil : validUntil else { return false }
+            guard let until = validUntil, !confirmed || confirmedUntil == until else { return false }
             return now + least < until
         }
     }
@@ -35,6 +38,8 @@ extension Session {
         /// Whether the ACL allows this client to read the znode. If not, no proof can contain it, since its check would
         /// fail; but the way in which a check fails tells whether the znode exists.
         var isReadable = true
+        /// Whether the grant ends with the confirmed lease, even if a provisional one lasts longer.
+        var needsConfirmedLease = false
         /// Called when the grant ends; `nil` if the znode does not hold one yet.
         var onEnd: (@Sendable (ProofEnd) -> Void)?
     }
@@ -84,6 +89,8 @@ extension Session {
         var provenNodes = SlotArray<ProvenNode>()
         /// The number of proven nodes by which something is held.
         var holdings = 0
+        /// The number of those that need a confirmed lease.
+        private var confirmedHoldings = 0
         var timer: (id: TimerThread.ID, due: Uptime, number: UInt64)?
         var timersSet: UInt64 = 0
         var lastQuestion: Uptime?
@@ -148,31 +155,44 @@ extension Session {
             return max(lastProof ?? end, end) + pace.confirmation
         }
 
-        /// When the holders have to be told to stop.
-        var deadline: Uptime? {
-            guard holdings > 0 else { return nil }
-            return clock.validUntil.map { $0 - pace.stopMargin }
+        /// When the first holder has to be told to stop.
+        var deadline: Uptime? { holdings > 0 ? deadline(confirmed: confirmedHoldings > 0) : nil }
+
+        private func deadline(confirmed: Bool) -> Uptime? {
+            validUntil(confirmed: confirmed).map { $0 - pace.stopMargin }
         }
 
+        func validUntil(confirmed: Bool) -> Uptime? { confirmed ? clock.confirmedUntil : clock.validUntil }
+
         mutating func add(_ provenNode: ProvenNode) -> ProvenNodeID {
-            if provenNode.onEnd != nil { holdings += 1 }
+            count(provenNode, as: 1)
             return ProvenNodeID(key: provenNodes.insert(provenNode))
         }
 
         mutating func remove(_ id: ProvenNodeID) -> ProvenNode? {
             let provenNode = provenNodes.remove(id.key)
-            if provenNode?.onEnd != nil { holdings -= 1 }
+            if let provenNode { count(provenNode, as: -1) }
             return provenNode
         }
 
-        /// Ends all grants, and returns the handlers to call.
-        mutating func endHoldings() -> [@Sendable (ProofEnd) -> Void] {
+        private mutating func count(_ provenNode: ProvenNode, as change: Int) {
+            guard provenNode.onEnd != nil else { return }
+            holdings += change
+            if provenNode.needsConfirmedLease { confirmedHoldings += change }
+        }
+
+        /// Ends the grants whose deadline has come, and returns the handlers to call.
+        mutating func endHoldings(at now: Uptime) -> [@Sendable (ProofEnd) -> Void] {
+            guard let first = deadline, first <= now else { return [] }
+            let endsAll = deadline(confirmed: false).map { $0 <= now } ?? true
             var ended: [@Sendable (ProofEnd) -> Void] = []
             provenNodes.update { provenNode in
-                if let onEnd = provenNode.onEnd { ended.append(onEnd) }
+                guard let onEnd = provenNode.onEnd, endsAll || provenNode.needsConfirmedLease else { return }
+                ended.append(onEnd)
                 provenNode.onEnd = nil
             }
-            holdings = 0
+            holdings -= ended.count
+            confirmedHoldings = 0
             return ended
         }
     }

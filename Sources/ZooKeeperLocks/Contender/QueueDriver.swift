@@ -67,8 +67,9 @@ final class QueueDriver: MachineDriver {
 
     private func keepProven(_ provenNode: QueueMachine.ProvenNode, of entry: Entry) -> Session.ProvenNodeID {
         let name = provenNode.own.name
-        guard provenNode.isHeld else { return entry.session.keepProven(path.appending(unchecked: name), onEnd: nil) }
-        return entry.session.keepProven(path.appending(unchecked: name)) { end in
+        let node = path.appending(unchecked: name)
+        guard provenNode.isHeld else { return entry.session.keepProven(node, onEnd: nil) }
+        return entry.session.keepProven(node, confirmed: options.waitsForConfirmedLease) { end in
             switch end {
             case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
             case .nodeIsGone: entry.post(.nodeGone(name))

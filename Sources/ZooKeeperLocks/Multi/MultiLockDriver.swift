@@ -64,7 +64,7 @@ final class MultiLockDriver: MachineDriver {
     private func keepProven(_ provenNode: MultiLockMachine.ProvenNode, of entry: Entry) -> [Session.ProvenNodeID] {
         provenNode.nodes.map { node in
             guard provenNode.isHeld else { return entry.session.keepProven(path(node), onEnd: nil) }
-            return entry.session.keepProven(path(node)) { end in
+            return entry.session.keepProven(path(node), confirmed: options.waitsForConfirmedLease) { end in
                 switch end {
                 case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
                 case .nodeIsGone: entry.post(.nodeGone(node))

@@ -1,0 +1,62 @@
+import Locking
+import TestSupport
+import Testing
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+
+/// A holder that has asked for a confirmed lease never relies on a provisional one.
+@Suite(.light, .allowsForLateness(of: .milliseconds(100))) struct ConfirmedLeaseTests {
+    private static let timeout = Duration.seconds(4)
+
+    private func acquire(_ kind: LeaseEndTests.Kept, _ client: ZooKeeperClient) async throws -> Lease {
+        var options = DistributedLock.Options()
+        options.waitsForConfirmedLease = true
+        if kind == .turn { options.fairness = .perProcess(maxConsecutive: 10) }
+        return kind == .severalLocks
+            ? try await client.multiLock(["/lock", "/other"], options: options).acquire()
+            : try await client.lock("/lock", options: options).acquire()
+    }
+
+    /// The handshake is recent enough to confirm a short lease, and the first write gives a longer, provisional one.
+    @Test func theFirstWriteOfASessionIsNotEnough() async throws {
+        try await MemoryEnsemble().with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
+            try await Task.sleep(for: Self.timeout * 0.7)
+            let lease = try await acquire(.lock, client)
+            let until = lease.validUntil
+            let confirmed = try #require(client.keeper.currentSession?.standing.confirmedUntil)
+            #expect(until - confirmed.instant < .milliseconds(1))
+            #expect(until - .now > Self.timeout / 3)
+            await lease.release()
+        }
+    }
+
+    @Test(arguments: LeaseEndTests.Kept.allCases)
+    func aProvisionalExtensionIsOnlyForOtherHolders(kind: LeaseEndTests.Kept) async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
+            let (lease, other) = (try await acquire(kind, client), try await client.lock("/plain").acquire())
+            let (events, otherEvents) = (lease.events, other.events)
+            let session = try #require(client.keeper.currentSession)
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 != .connected }
+            // The evidence of a connection in which a read was answered long before the only proof.
+            session.core.withLock { [now = Uptime.now, timeout = Self.timeout] core in
+                core.lease.clock = LeaseClock(timeout: timeout)
+                core.lease.clock.sawNoConnection(at: now - timeout * 0.7)
+                core.lease.connected(timeout: timeout)
+                core.lease.answered(from: now - timeout * 0.4, to: now - timeout * 0.4, isProof: false)
+                core.lease.answered(from: now, to: now, isProof: true)
+            }
+            #expect(other.validUntil - lease.validUntil > Self.timeout / 4)
+            _ = await first(of: events) { $0 == .lost(.leaseExpired) }
+            #expect(ContinuousClock.now < lease.validUntil)
+            #expect(other.isHeld)
+            _ = await first(of: otherEvents) { $0 == .lost(.leaseExpired) }
+            #expect(ContinuousClock.now < other.validUntil)
+            await lease.release()
+            await other.release()
+        }
+    }
+}
