@@ -77,6 +77,38 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The task that is inside does not heed its cancellation.
+    @Test func closingEndsTheWaitToJoinAReentrantLock() async throws {
+        let client = try await MemoryEnsemble().connect()
+        var options = DistributedLock.Options()
+        options.isReentrant = true
+        let lock = try client.lock("/lock", options: options)
+        let (isInside, mayLeave) = (Promise<Void>(), Promise<Void>())
+        let outcome = Recorder<LockError>()
+        try? await lock.withLock { _ in
+            let inside = Task {
+                try await lock.withLock { _ in
+                    isInside.resolve(())
+                    await mayLeave.value()
+                }
+            }
+            await isInside.value()
+            let waiter = Task.immediate { try await lock.withLock(timeout: .seconds(20)) { _ in } }
+            // Until the one that waits is ahead, too.
+            while true {
+                do { try await lock.withLock(timeout: .zero) { _ in } } catch LockError.timedOut(_, let ahead, _) {
+                    if ahead == 2 { break }
+                }
+                await Task.yield()
+            }
+            await client.close()
+            if case .failure(let error as LockError) = await waiter.result { outcome.append(error) }
+            mayLeave.resolve(())
+            _ = await inside.result
+        }
+        guard case .lost? = outcome.all.first else { return _ = Issue.record("\(outcome.all)") }
+    }
+
     enum Kept: CaseIterable {
         case lock, turn, severalLocks
     }

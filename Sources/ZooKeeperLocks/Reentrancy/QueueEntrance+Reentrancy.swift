@@ -49,6 +49,7 @@ extension QueueEntrance {
         switch await outer.admit(as: policy.claim, until: deadline) {
         case .ended: return nil
         case .cancelled: throw .cancelled(path)
+        case .lost(let loss): throw .lost(path, loss, token: lease.fencingToken)
         case .timedOut(let ahead):
             throw .timedOut(path, ahead: ahead, holder: Holder(node: lease.node, owner: nil))
         case .admitted:

@@ -32,6 +32,7 @@ final class ReentrantScope: Sendable {
         case ended
         case timedOut(ahead: Int)
         case cancelled
+        case lost(LossReason)
     }
 
     private struct State {
@@ -181,6 +182,10 @@ final class ReentrantScope: Sendable {
             }
         }
         defer { if let timer { TimerThread.shared.cancel(timer) } }
+        // A loss cancels the body, but not the unstructured tasks that it has started.
+        let holder = lease?.holder
+        let handler = holder?.onLoss { [self] reason in withdraw(ticket) { _ in .lost(reason) } }
+        defer { if let handler { holder?.forgetLossHandler(handler) } }
         return await withTaskCancellationHandler {
             await turn.value()
         } onCancel: {
