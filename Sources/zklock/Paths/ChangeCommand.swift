@@ -50,9 +50,10 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         let least = Duration.seconds(2)
         if let timeout { configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, least)) }
         let client = try await ZooKeeperClient.connect(configuration)
-        let timeout = timeout.map { max(min($0, least), begin + $0 - .now) }
+        // A change waits for every holder, unless the number is right already.
+        let mayNotWait = timeout == nil ? await NestedLock.isAround(on: path, client) : false
+        let timeout = mayNotWait ? .zero : timeout.map { max(min($0, least), begin + $0 - .now) }
         do throws(LockError) {
-            if timeout == nil { try await NestedLock.checkChange(of: path, client) }
             if let permits {
                 try await client.changePermits(of: path.string, to: permits, timeout: timeout)
             } else if let stripes {
@@ -61,6 +62,10 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         } catch {
             await client.close()
             guard case .timedOut = error else { throw error }
+            if mayNotWait {
+                throw LockError.wouldDeadlock(
+                    path, "the change runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside")
+            }
             Zklock.complain("\(error)")
             throw ExitCode(ExitStatus.notObtained.rawValue)
         }

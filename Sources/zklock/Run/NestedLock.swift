@@ -66,13 +66,12 @@ struct NestedLock: Hashable, Sendable {
         return onlyTries
     }
 
-    /// Refuses a change of `path` under a lock on that path: a change waits for every holder.
-    static func checkChange(of path: NodePath, _ client: ZooKeeperClient) async throws(LockError) {
+    /// Returns whether this zklock runs under a lock on `path`.
+    static func isAround(on path: NodePath, _ client: ZooKeeperClient) async -> Bool {
         for lock in all where lock.path == path {
-            guard await lock.isHeld(client) else { continue }
-            throw .wouldDeadlock(
-                path, "the change runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside")
+            if await lock.isHeld(client) { return true }
         }
+        return false
     }
 
     private func isHeld(_ client: ZooKeeperClient) async -> Bool {

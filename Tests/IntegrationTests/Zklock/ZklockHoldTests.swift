@@ -233,9 +233,13 @@ import ZooKeeperTestKit
                 "$ZKLOCK" change --stripes 2 /x
                 "$ZKLOCK" run /x -- "$ZKLOCK" change --stripes 3 /x; echo $?
                 "$ZKLOCK" run /other -- "$ZKLOCK" change --stripes 3 /x; echo $?
+                # The number is right already, so nothing is waited for.
+                "$ZKLOCK" run /x -- "$ZKLOCK" change --stripes 3 /x; echo $?
+                "$ZKLOCK" run --permits 2 /y -- "$ZKLOCK" change --permits 2 /y; echo $?
+                "$ZKLOCK" run --permits 2 /y -- "$ZKLOCK" change --permits 3 /y; echo $?
                 """
             let ended = try await Shell.run("bash", script, Zklock(configuration))
-            #expect(ended.output == "125\n0\n" && ended.error.contains("ZKLOCK_NODES"), "\(ended.error)")
+            #expect(ended.output == "125\n0\n0\n0\n125\n" && ended.error.contains("ZKLOCK_NODES"), "\(ended.error)")
         }
     }
 
