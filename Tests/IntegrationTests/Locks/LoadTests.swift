@@ -10,19 +10,26 @@ import ZooKeeperTestKit
 /// Load, faults and odd moments. Serialized: some look at the whole process.
 @Suite(.weighty, .serialized) struct LoadTests {
     /// Who holds is asked after the time is over, and must not take long.
-    @Test(.allowsForLateness(of: .milliseconds(100))) func aTimeoutIsKeptWhenTheServerFallsSilent() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [false, true])
+    func aTimeoutIsKeptWhenTheServerFallsSilent(forPermits: Bool) async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
-                let lock = try client.lock("/lock")
-                let lease = try await lock.acquire()
+                let (lock, semaphore) = (try client.lock("/lock"), try client.semaphore("/lock", permits: 1))
+                @Sendable func acquire(timeout: Duration?) async throws -> Lease {
+                    try await forPermits ? semaphore.acquire(timeout: timeout) : lock.acquire(timeout: timeout)
+                }
+                let lease = try await acquire(timeout: nil)
                 let waiter = Task { () -> Duration in
                     let start = ContinuousClock.now
-                    _ = try? await lock.acquire(timeout: .seconds(2))
+                    do {
+                        await (try await acquire(timeout: .seconds(2))).release()
+                        Issue.record("granted beside the holder")
+                    } catch LockError.timedOut {}
                     return ContinuousClock.now - start
                 }
                 try await untilChildren(of: lock, count: 2)
                 try server.pause()
-                let elapsed = await waiter.value
+                let elapsed = try await waiter.value
                 try server.resume()
                 // The timeout, the second and a half that are promised at most, and half a second for the machine.
                 #expect(elapsed < .seconds(4), "\(elapsed)")
@@ -244,6 +251,7 @@ import ZooKeeperTestKit
                 await client.close()
                 longest = max(longest, .now - start)
                 for task in tasks { _ = await task.result }
+                #expect(ContinuousClock.now - start < .seconds(15), "somebody has waited for its own timeout")
             }
             try await ZooKeeperClient.with(configuration) { client in
                 let names = try await client.children(NodePath("/lock"))

@@ -155,7 +155,8 @@ import ZooKeeperTestKit
                 let client = clients[number % sessions]
                 return Task {
                     let lease = try await acquire(client)
-                    try await Task.sleep(for: .milliseconds(5))
+                    // A holder of permits puts off the watch on its own node, whose event is subtracted below.
+                    try await Task.sleep(for: kind == .mutex ? .milliseconds(5) : Session.whileToPutOff * 2)
                     await lease.release()
                     released.append(true)
                 }

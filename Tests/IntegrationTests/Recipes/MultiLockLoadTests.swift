@@ -144,7 +144,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theNextOneGetsAllWhenTheHoldersSessionEnds() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(50)))
+    func theNextOneGetsAllWhenTheHoldersSessionEnds() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             let holder = try await ZooKeeperClient.connect(configuration)
@@ -154,7 +155,9 @@ import ZooKeeperTestKit
             let next = Task { try await waiter.multiLock(paths.reversed()).acquire() }
             for path in paths { try await untilChildren(of: NodePath(path), waiter, count: 2) }
             try await server.expireSession(of: holder)
+            let expired = ContinuousClock.now
             let second = try await next.value
+            #expect(ContinuousClock.now - expired < .seconds(1))
             #expect(second.fencingToken > first.fencingToken)
             await #expect(throws: LockError.self) { try await first.proveHeld() }
             for path in paths {
