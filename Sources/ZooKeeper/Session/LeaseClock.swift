@@ -125,6 +125,11 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     /// How far apart two proofs have to be for the second to confirm the first.
     package var proofSpacing: Duration { spans.proofSpacing }
 
+    /// The earliest proof of this connection that no later one has confirmed.
+    var firstUnconfirmedProof: Answered? {
+        proofs.last.flatMap { last in proofs.first { $0.end > last.start.rewound(by: proofSpacing) } }
+    }
+
     // MARK: Recording what happened
 
     /// Records that at `instant` there was neither a connection nor a handshake.

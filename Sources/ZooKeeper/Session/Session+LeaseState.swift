@@ -25,7 +25,7 @@ extension Session {
         /// Returns whether enough of the lease is left for a new grant. If not, the lease has to be extended first.
         ///
         /// - Parameter confirmed: Whether all of the lease has to be confirmed. A confirmed part of a provisional lease
-        ///   may be too short to last until the next proof.
+        ///   may be so short that one late proof ends it.
         package func isValid(at now: Uptime, confirmed: Bool = false) -> Bool {
             guard let until = validUntil, !confirmed || confirmedUntil == until else { return false }
             return now + least < until
@@ -152,7 +152,12 @@ extension Session {
             // Reads in between prove nothing. The lease is confirmed by a proof that comes some time after the last
             // one, which may have been any write, such as the creation of an entry.
             guard let end = clock.proofs.last?.end else { return lastProof.map { $0 + pace.confirmation } }
-            return max(lastProof ?? end, end) + pace.confirmation
+            let due = max(lastProof ?? end, end) + pace.confirmation
+            // A write that came too soon to confirm the one ahead of it must not use up the time that a holder has left.
+            guard let deadline, deadline < due + pace.confirmation, let first = clock.firstUnconfirmedProof?.end else {
+                return due
+            }
+            return max(lastProof ?? first, first) + pace.confirmation
         }
 
         /// When the first holder has to be told to stop.

@@ -152,6 +152,26 @@ import Testing
         #expect(course.mayBegin)
     }
 
+    /// A reader proves nothing while it waits, and may begin with the last of the lease that its entry gave.
+    @Test(arguments: 20...24) func aWriteAfterALateGrantDoesNotPutOffTheProof(halvesOfASecond: Int) {
+        var waiting = idle(for: halvesOfASecond)
+        waiting.write()
+        var losses = 0
+        #expect(waiting.mayBegin)
+        while waiting.mayBegin {
+            for tenthsOfASecond in 1...20 {
+                var course = waiting
+                _ = course.provenNode(isHeld: true)
+                course.pass(until: course.now + Double(tenthsOfASecond) / 10)
+                course.write()
+                course.pass(until: course.now + 12)
+                if course.lost != nil { losses += 1 }
+            }
+            waiting.pass(until: waiting.now + 0.1)
+        }
+        #expect(losses == 0)
+    }
+
     /// Weaker evidence is for those who begin: it does not stretch what somebody counts on.
     @Test func whatIsHeldIsNotStretchedByOneProof() {
         var course = idle(for: 13)
