@@ -48,7 +48,10 @@ extension QueueEntrance {
         if Task.isCancelled { throw .cancelled(path) }
         switch await outer.admit(as: policy.claim, until: deadline) {
         case .ended: return nil
-        case .cancelled: throw .cancelled(path)
+        case .cancelled:
+            // A loss cancels the body's tasks, too, and either news may come first.
+            try checkNotLost()
+            throw .cancelled(path)
         case .lost(let loss): throw .lost(path, loss, token: lease.fencingToken)
         case .timedOut(let ahead):
             throw .timedOut(path, ahead: ahead, holder: Holder(node: lease.node, owner: nil))
