@@ -30,9 +30,12 @@ extension FaultTests {
             #expect(try await roundTrips(Array(repeating: wish, count: 5)) == [1, 1, 1, 1])
         }
 
-        /// The first holder has not waited, and leaves no word in the parent. So the third one lists the queue.
-        @Test func withoutAHoldOnlyTheSecondHandOverTakesTwo() async throws {
-            #expect(try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero) == [1, 2, 1, 1, 1, 1])
+        /// The first holder has not waited, and leaves no word in the parent. So the third one lists the queue, unless
+        /// the second one's word is there first.
+        @Test func withoutAHoldOnlyTheSecondHandOverMayTakeTwo() async throws {
+            var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero)
+            #expect(counts.remove(at: 1) <= 2)
+            #expect(counts == [1, 1, 1, 1, 1])
         }
 
         /// A writer may leave a reader in its place, and readers leave in any order.
