@@ -26,7 +26,8 @@
 /// followers that are late by up to 0.3 T, or both by up to 0.1 T. After a *stall*, which is a partition that heals or
 /// a pause of a server that ends before any server is given up, it tolerates pings that are late by up to 0.15 T, or
 /// relays that are late by up to T/12 more. A provisional lease tolerates a total delay of pings and relays of up to
-/// T/3 less half a tick, and no stall.
+/// T/3 less half a tick, and no stall. These figures are for a client that does not know the tick. One that knows it
+/// allows for no more than half a tick, so a provisional lease tolerates a total delay of T/12.
 ///
 /// With longer delays, a session may end while its lease still counts as valid: with relays late by 0.3 T after a
 /// stall, this happened in 2 of 1000 schedules. It may also happen when the machine stops the clock. Fencing tokens

@@ -98,10 +98,7 @@ extension Session {
 
     private func question(at now: Uptime, _ core: inout Core) -> Question? {
         if let due = core.lease.nextQuestion, due > now { return nil }
-        core.lease.lastQuestion = now
-        guard core.lease.provenNodes.count > 0 else { return .read }
-        core.lease.lastProof = now
-        guard !core.lease.isProofUnderway else { return .read }
+        guard core.lease.beginQuestion(at: now) else { return .read }
         var provenNodes: [(id: ProvenNodeID, node: NodePath)] = []
         var unreadable: [(id: ProvenNodeID, node: NodePath)] = []
         core.lease.provenNodes.forEach { key, provenNode in
@@ -111,7 +108,6 @@ extension Session {
         let first = provenNodes.isEmpty ? 0 : core.lease.nextProvenNode % provenNodes.count
         let part = (provenNodes[first...] + provenNodes[..<first]).prefix(Self.largestProof)
         core.lease.nextProvenNode = first + part.count
-        core.lease.isProofUnderway = true
         guard !unreadable.isEmpty else { return .prove(Array(part), unreadable: nil) }
         core.lease.lastUnreadableNode = (core.lease.lastUnreadableNode + 1) % unreadable.count
         return .prove(Array(part), unreadable: unreadable[core.lease.lastUnreadableNode])

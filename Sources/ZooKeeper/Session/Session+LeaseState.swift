@@ -1,6 +1,9 @@
 /// The state of the session's lease: what it is proven by, when it ends, and when something is due. All values are
 /// protected by the session's lock.
 extension Session {
+    /// How many requests maintain the lease in each session timeout, once it is fresh.
+    package static var upkeepsPerTimeout: Int { 6 }
+
     package struct LeaseSettings: Sendable {
         package var clock = LeaseClock<Uptime>.Configuration()
         /// How long before the end of the lease its holders are told to stop; `nil` for a twentieth of the session
@@ -64,8 +67,10 @@ extension Session {
         let period: Duration
         /// The time between a proof and the one that confirms it: a little more than ``LeaseClock/proofSpacing``.
         let confirmation: Duration
-        /// The shortest time from the start of the latest proof to the end of a lease that counts as fresh: the time
-        /// until the next proof, a standstill of a quarter of the session timeout, and the default stop margin.
+        /// The longest standstill of the servers that a lease is meant to survive.
+        let standstill: Duration
+        /// The shortest time from the answer to the latest proof to the end of a lease that counts as fresh: the time
+        /// until the next proof, a standstill, and the default stop margin.
         let freshness: Duration
         /// The time between two checks of whether there is a connection.
         let lookout: Duration
@@ -74,9 +79,10 @@ extension Session {
             let timeout = clock.timeout
             stopMargin = min(settings.stopMargin ?? timeout / 20, timeout / 4)
             least = max(stopMargin, min(settings.leastForHolder, timeout / 3)) + clock.proofSpacing * 1.5
-            period = timeout / 6
+            period = timeout / Session.upkeepsPerTimeout
             confirmation = clock.proofSpacing * 1.05
-            freshness = period + timeout / 4 + timeout / 20
+            standstill = timeout / 4
+            freshness = period + standstill + timeout / 20
             lookout = timeout / 20
         }
     }
@@ -142,7 +148,8 @@ extension Session {
             // an answer of that connection. With the usual pause between them, a holder with a large stop margin would
             // lose it.
             if let base = clock.base, let floor = clock.floor, base <= floor { return false }
-            return until - last.start > pace.freshness
+            // A proof that was held up leaves less time than its start suggests.
+            return until - last.end > pace.freshness
         }
 
         /// When the next request that maintains the lease is due; `nil` for at once.
@@ -154,10 +161,24 @@ extension Session {
             guard let end = clock.proofs.last?.end else { return lastProof.map { $0 + pace.confirmation } }
             let due = max(lastProof ?? end, end) + pace.confirmation
             // A write that came too soon to confirm the one ahead of it must not use up the time that a holder has left.
-            guard let deadline, deadline < due + pace.confirmation, let first = clock.firstUnconfirmedProof?.end else {
-                return due
-            }
+            // That includes the time for a standstill, unless a proof has been made since: slow servers would get
+            // twice as many.
+            guard let deadline, let first = clock.firstUnconfirmedProof?.end else { return due }
+            let hasProvenSince = lastProof.map { $0 > first } ?? false
+            let reserve = pace.confirmation + (hasProvenSince ? .zero : pace.standstill)
+            guard deadline < due + reserve else { return due }
             return max(lastProof ?? first, first) + pace.confirmation
+        }
+
+        /// Records that the request which was due is made.
+        ///
+        /// - Returns: Whether it is a proof, rather than a read.
+        mutating func beginQuestion(at now: Uptime) -> Bool {
+            lastQuestion = now
+            guard provenNodes.count > 0 else { return false }
+            lastProof = now
+            defer { isProofUnderway = true }
+            return !isProofUnderway
         }
 
         /// When the first holder has to be told to stop.
