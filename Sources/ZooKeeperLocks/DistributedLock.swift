@@ -45,7 +45,8 @@ public struct DistributedLock: Sendable {
         /// Otherwise, a session that was idle is granted a free lock in one round trip, under a *provisional* lease.
         /// That is sound as long as the leader's pings and the followers' relays together are late by less than a third
         /// of the session timeout, minus half a tick. A confirmed lease tolerates either delay, up to 0.3 of the
-        /// timeout. The confirmation takes about a twelfth of the session timeout, and no time for a contender
+        /// timeout. With a `tickTime` in the client's configuration, leases are longer, and you should count on a
+        /// twelfth in all. The confirmation takes about a twelfth of the session timeout, and no time for a contender
         /// that has been next in line for a plain lock for that long.
         public var waitsForConfirmedLease = false
         /// The longest time that one holder may keep the lock, one second or more; `nil` for no limit.

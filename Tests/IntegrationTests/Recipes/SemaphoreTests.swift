@@ -174,4 +174,27 @@ import ZooKeeperTestKit
             try await expectNobodyLeft(at: semaphore.path, client)
         }
     }
+
+    @Test(arguments: [false, true]) func aWaitForPermitsEndsWithItsTaskOrItsClient(closes: Bool) async throws {
+        try await SharedServer.withRoot { configuration in
+            try await ZooKeeperClient.with(configuration) { holder in
+                let lease = try await holder.semaphore("/permits", permits: 2).acquire()
+                try await ZooKeeperClient.with(configuration) { client in
+                    let waiter = Task { try await client.semaphore("/permits", permits: 2).acquire(permits: 2) }
+                    try await untilQueued(2, at: lease.path, holder)
+                    if closes { await client.close() } else { waiter.cancel() }
+                    let error = await #expect(throws: LockError.self) {
+                        try await within(.seconds(20)) { try await waiter.value }
+                    }
+                    if case .session(let error) = error, closes {
+                        #expect(error.code == .closed)
+                    } else {
+                        #expect(!closes && error == .cancelled(lease.path))
+                    }
+                    try await within(.seconds(20)) { try await untilQueued(1, at: lease.path, holder) }
+                }
+                await lease.release()
+            }
+        }
+    }
 }
