@@ -28,12 +28,15 @@ struct ListCommand: AsyncParsableCommand {
     var path: NodePath = .root
 
     func run() async throws {
-        let progress = SearchProgress(path)
+        let progress = ProgressLine()
         let (queue, locks) = try await ZooKeeperClient.with(try connection.configuration()) { client in
             let queue = try await client.queue(of: path)
             guard queue.entries.isEmpty else { return (queue, [LockSummary]()) }
-            defer { progress.end() }
-            return (queue, try await client.locks(beneath: path) { progress.tell($0) })
+            defer { progress.clear() }
+            let locks = try await client.locks(beneath: path) { [path] count in
+                progress.tell("\(path): \(count) znodes looked at")
+            }
+            return (queue, locks)
         }
         let now = Int64(time(nil)) * 1000
         if json {

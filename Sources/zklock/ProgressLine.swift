@@ -3,25 +3,20 @@ import Locking
 import ToolArguments
 import ZooKeeper
 
-/// Shows how far a search has come, once a person has waited for two seconds. Shows nothing if standard error is not a
+/// Shows how far some work has come, once a person has waited for two seconds. Shows nothing if standard error is not a
 /// terminal.
-final class SearchProgress: Sendable {
+final class ProgressLine: Sendable {
     private struct State {
         /// When the next line is due.
-        var next: ContinuousClock.Instant
+        var next = ContinuousClock.now + .seconds(2)
         var isShown = false
     }
 
-    private let path: NodePath
-    private let state: Locked<State>
+    private let state = Locked(State())
     private let isWatched = Terminal.canRedraw(STDERR_FILENO)
 
-    init(_ path: NodePath) {
-        self.path = path
-        state = Locked(State(next: .now + .seconds(2)))
-    }
-
-    func tell(_ count: Int) {
+    /// Replaces the line, at most five times a second.
+    func tell(_ text: @autoclosure () -> String) {
         guard isWatched else { return }
         let isDue = state.withLock { state in
             guard ContinuousClock.now >= state.next else { return false }
@@ -29,11 +24,11 @@ final class SearchProgress: Sendable {
             state.isShown = true
             return true
         }
-        if isDue { write("zklock: \(path): \(count) znodes looked at".plain) }
+        if isDue { write("zklock: \(text())".plain) }
     }
 
     /// Clears the line.
-    func end() {
+    func clear() {
         if state.withLock({ $0.isShown }) { write("") }
     }
 

@@ -1,0 +1,116 @@
+import Locking
+import ToolArguments
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The measurements of `zklock bench`. Each lasts for ``duration``.
+struct Bench: Sendable {
+    /// At least one.
+    let clients: [ZooKeeperClient]
+    let duration: Duration
+    /// A path of this run alone.
+    let path: NodePath
+    private let progress = ProgressLine()
+
+    /// How many requests are on their way when a capacity is measured, unless there are more sessions.
+    private static let requestsAtOnce = 256
+
+    init(clients: [ZooKeeperClient], duration: Duration, path: NodePath) {
+        (self.clients, self.duration, self.path) = (clients, duration, path)
+    }
+
+    private var written: NodePath { path.appending(unchecked: "write") }
+    private var free: NodePath { path.appending(unchecked: "free") }
+    private var queue: NodePath { path.appending(unchecked: "queue") }
+
+    /// Deletes the znodes of this run. The queues have to be empty.
+    func cleanUp() async {
+        for node in [written, free, queue, path] { try? await clients[0].delete(node) }
+    }
+
+    // MARK: One at a time
+
+    /// Measures single writes. Comes first, since it creates the znode that ``capacity(for:)`` uses.
+    func writes() async throws -> BenchLatency {
+        try await clients[0].ensureExists(written, mode: .persistent)
+        return try await latency(of: .write) { _ = try await clients[0].set(written, data: []) }
+    }
+
+    func freeLocks() async throws -> BenchLatency {
+        let lock = try DistributedLock(free, client: clients[0])
+        // The first acquire also creates the path.
+        await (try lock.acquire()).release()
+        return try await latency(of: .freeLock) { await (try lock.acquire()).release() }
+    }
+
+    func handOvers() async throws -> BenchLatency {
+        let subject = BenchLatency.Subject.handOver(sessions: clients.count)
+        // Many tasks write here, but only while they hold the lock.
+        let log = Locked<(released: ContinuousClock.Instant?, times: [Duration])>((nil, []))
+        let locks = try clients.map { try DistributedLock(queue, client: $0) }
+        let (_, elapsed) = try await repeating(subject.title, tasks: locks.count) { task in
+            let lease = try await locks[task].acquire()
+            log.withLock { log in
+                if let released = log.released { log.times.append(.now - released) }
+                log.released = .now
+            }
+            await lease.release()
+        }
+        return BenchLatency(subject, times: log.withLock(\.times), elapsed: elapsed)
+    }
+
+    private func latency(
+        of subject: BenchLatency.Subject, _ body: @escaping @Sendable () async throws -> Void
+    ) async throws -> BenchLatency {
+        let times = Locked<[Duration]>([])
+        let (_, elapsed) = try await repeating(subject.title, tasks: 1) { _ in
+            let time = try await ContinuousClock().measure(body)
+            times.withLock { $0.append(time) }
+        }
+        return BenchLatency(subject, times: times.withLock { $0 }, elapsed: elapsed)
+    }
+
+    // MARK: Many at once
+
+    /// Measures how many of the requests that keep sessions and leases the servers answer in a second.
+    func capacity(for subject: BenchCapacity.Subject) async throws -> BenchCapacity {
+        let tasks = max(Self.requestsAtOnce, clients.count)
+        let (count, elapsed) = try await repeating(subject.title, tasks: tasks) { task in
+            let client = clients[task % clients.count]
+            switch subject {
+            case .reads: _ = try await client.exists(written)
+            case .writes:
+                var proof = Transaction()
+                proof.check(written)
+                try await client.commit(proof)
+            }
+        }
+        return BenchCapacity(
+            subject: subject, rate: BenchLatency.rate(count, in: elapsed), sessionTimeout: clients[0].sessionTimeout)
+    }
+
+    /// Calls `body` again and again in each of `tasks` tasks, with the number of the task.
+    ///
+    /// - Returns: The number of all calls, and the time until the last one had ended.
+    private func repeating(
+        _ title: String, tasks: Int, _ body: @escaping @Sendable (Int) async throws -> Void
+    ) async throws -> (count: Int, elapsed: Duration) {
+        defer { progress.clear() }
+        let start = ContinuousClock.now
+        let count = try await withThrowingTaskGroup(of: Int.self) { group in
+            for task in 0..<tasks {
+                group.addTask {
+                    var count = 0
+                    while case let elapsed = ContinuousClock.now - start, elapsed < duration {
+                        progress.tell("\(title): \(Int(elapsed / duration * 100)) %")
+                        try await body(task)
+                        count += 1
+                    }
+                    return count
+                }
+            }
+            return try await group.reduce(0, +)
+        }
+        return (count, .now - start)
+    }
+}
