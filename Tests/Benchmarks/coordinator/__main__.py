@@ -26,7 +26,7 @@ def arguments():
         "--counters", action="store_true",
         help="only what is counted and not timed, beside the C floor; fails when a limit is passed",
     )
-    parser.add_argument("--cost", action="store_true", help="only what sessions, locks and waiters cost a server while nothing happens")
+    parser.add_argument("--cost", action="store_true", help="only what sessions, locks, waiters and grants cost a server, beside a model; takes eleven minutes")
     parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
@@ -95,7 +95,7 @@ def main():
         if ours.missing:
             sys.exit(f"there is nothing to compare: {ours.missing}")
         if options.cost:
-            return print(cost.measure(stack, directory, ours))
+            return cost.measure(stack, directory, ours)
         say(f"installed and built in {time.monotonic() - began:.0f} s")
         began = time.monotonic()
         environment = servers.start(stack, directory, options.peers, options.ensemble, options.round_trip)

@@ -219,7 +219,7 @@ class Bench:
         server = self.environment[entry.server]
         ports = [address.rpartition(":")[2] for address in server.contacts]
         requests = server.requests() if hasattr(server, "requests") else 0
-        return requests, processes.bytes_of(contender.process.pid, ports)
+        return requests, processes.bytes_of([contender.process.pid], ports)
 
     def allocation_round(self, workload, number):
         """By a library that counts them, in a process of its own. What one request costs more than a smaller one is counted, so

@@ -54,13 +54,13 @@ def free_ports(count):
     return ports
 
 
-def until(condition, what, seconds=60.0):
+def until(condition, what, seconds=60.0, pause=0.05):
     """Asks again and again until the answer is true."""
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
             raise RuntimeError(f"{what}: not within {seconds:.0f} s")
-        time.sleep(0.05)
+        time.sleep(pause)
 
 
 def accepts(port):
@@ -71,8 +71,20 @@ def accepts(port):
         return False
 
 
-def bytes_of(pid, ports):
-    """What the process has sent to and received from servers on these ports, over the connections it has now."""
+def processor_time(pid):
+    """Seconds, of all threads, in the kernel and outside."""
+    with open(f"/proc/{pid}/stat") as file:
+        fields = file.read().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def resident_bytes(pid):
+    with open(f"/proc/{pid}/statm") as file:
+        return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+
+
+def bytes_of(pids, ports):
+    """What the processes have sent to and received from servers on these ports, over the connections that are open."""
     table = subprocess.run(["ss", "-tinpH", "state", "established"], capture_output=True, text=True, check=True).stdout
     total, counts = 0, False
     for line in table.splitlines():
@@ -80,7 +92,7 @@ def bytes_of(pid, ports):
             fields = dict(field.split(":", 1) for field in line.split() if field.startswith("bytes_"))
             total += int(fields.get("bytes_sent", 0)) + int(fields.get("bytes_received", 0))
         else:
-            counts = f"pid={pid}," in line and line.split()[3].rpartition(":")[2] in ports
+            counts = any(f"pid={pid}," in line for pid in pids) and line.split()[3].rpartition(":")[2] in ports
     return total
 
 

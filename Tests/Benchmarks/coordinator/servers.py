@@ -99,6 +99,11 @@ class ZooKeeper:
         """Packets from clients: requests, and pings."""
         return self.counter("zk_packets_received")
 
+    def writes(self):
+        """The number of the last transaction, which counts them as long as the leader stays."""
+        lines = four_letter_word(int(self.addresses[0].rpartition(":")[2]), "srvr").splitlines()
+        return next(int(line.split()[1], 16) for line in lines if line.startswith("Zxid:"))
+
     @property
     def version(self):
         first = four_letter_word(int(self.addresses[0].rpartition(":")[2]), "srvr").splitlines()[0]

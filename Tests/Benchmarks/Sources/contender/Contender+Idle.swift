@@ -18,7 +18,8 @@ extension Contender {
             let (entries, entered) = AsyncStream.makeStream(of: Void.self)
             var positions = entries.makeAsyncIterator()
             for number in 0..<waiters {
-                let lock = try clients[number % clients.count].lock("\(request.path)-\(number % locks)")
+                // Where there are enough sessions, no holder shares its session with a waiter.
+                let lock = try clients[(locks + number) % clients.count].lock("\(request.path)-\(number % locks)")
                 group.addTask {
                     let told = Once { entered.yield() }
                     let lease = try await lock.acquire(onPosition: { _ in told() })
