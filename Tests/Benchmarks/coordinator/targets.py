@@ -14,7 +14,7 @@ class Target:
         return f"{'≥' if self.at_least else '≤'} {self.limit:g}{'*' if self.or_floor else ''}"
 
 
-_HAND_OVER = {"floor-armed": Target(1.0), "go-zookeeper": Target(0.70), "curator": Target(0.45)}
+_HAND_OVER = {"floor-armed": Target(1.0), "floor-loop": Target(1.0), "go-zookeeper": Target(0.70), "curator": Target(0.45)}
 
 ALL = {
     "W1": {
