@@ -33,6 +33,8 @@ final class ProgressLine: Sendable {
     }
 
     private func write(_ text: String) {
+        // Somebody may be typing beside a job in the background.
+        guard Terminal.isInForeground(STDERR_FILENO) else { return }
         Terminal.write("\r\u{1b}[K\(text)", to: STDERR_FILENO)
     }
 }

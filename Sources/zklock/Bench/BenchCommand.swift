@@ -14,9 +14,10 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
             from the beginning of a release to the next grant, which takes as long as one. Where it takes much longer, \
             the processors of this machine or of the servers are busy. Do not run this on a busy ensemble.
 
-            With --capacity, two more measurements send as many reads, and then writes, as the servers answer. They tell \
-            how many clients would use that up. Plan for far fewer: requests over many connections cost the servers \
-            more. If the processors of this machine are the limit, run zklock on several at once, and add the figures.
+            With --capacity, two more measurements send reads, and then writes, 256 at a time. They tell how many \
+            clients would use up that rate. Plan for far fewer: requests over many connections cost the servers more. \
+            If this machine is far from the servers, or its processors are the limit, run zklock on several at once, \
+            and add the figures.
 
             Examples:
               zklock bench
