@@ -8,7 +8,7 @@ import Testing
     private static let latencies = [0.005, 0.12]
     private static let idleTimes = Array(stride(from: 0.5, to: 13, by: 0.27))
 
-    /// A quarter of the session timeout from an age of an eighth of it, and a tenth until then.
+    /// A quarter of the session timeout from an age of an eighth of it, and a tenth until then for a free lock.
     @Test(arguments: latencies) func aLeaseSurvivesAStandstillWheneverItBegins(latency: Double) {
         for idle in Self.idleTimes {
             var course = holding(after: idle, latency)
@@ -22,6 +22,22 @@ import Testing
             var course = holding(after: idle, 0.01)
             #expect(fatalDelays(from: &course, over: 1.2, standstill: 1.5) == [], "young, idle for \(idle) s")
             #expect(fatalDelays(from: &course, over: 10.8, standstill: 3) == [], "idle for \(idle) s")
+        }
+    }
+
+    /// A reader proves nothing while it waits, and may begin with the last of the lease that its entry gave.
+    @Test(arguments: latencies) func aLeaseThatFollowsAWaitSurvivesAStandstillFromAnAgeOfAnEighth(latency: Double) {
+        for idle in stride(from: 0.5, to: 13, by: 1.3) {
+            var waiting = UpkeepCourse(idleFor: idle, latency: latency)
+            waiting.write()
+            #expect(waiting.mayBegin)
+            while waiting.mayBegin {
+                var course = waiting
+                course.addNode(isHeld: true)
+                course.pass(for: 1.5)
+                #expect(fatalDelays(from: &course, over: 1.5, standstill: 3 - 2 * latency) == [], "idle for \(idle) s")
+                waiting.pass(for: 0.4)
+            }
         }
     }
 
