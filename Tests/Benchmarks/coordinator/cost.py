@@ -79,6 +79,7 @@ class Meter:
 
     def idle(self, crowd):
         say(f"{crowd.sessions:,} sessions, {crowd.locks:,} locks, {crowd.waiters:,} waiters")
+        self.until_empty()
         before = self.heap()
         parts = -(-crowd.sessions // SESSIONS_PER_PROCESS)
         sessions, locks, waiters = (count // parts for count in astuple(crowd))
@@ -98,9 +99,10 @@ class Meter:
             usage = (self.usage(clients) - first) / SECONDS
             if self.entries() != crowd.locks + crowd.waiters:
                 raise RuntimeError("not all have kept their places")
-            result = Idle(usage, self.heap() - before, sum(processes.resident_bytes(client.process.pid) for client in clients))
+            return Idle(usage, self.heap() - before, sum(processes.resident_bytes(client.process.pid) for client in clients))
+
+    def until_empty(self):
         processes.until(lambda: self.server.counter("zk_global_sessions") == 0, "all sessions have expired", 120, pause=1)
-        return result
 
     def until_entered(self, count, client):
         # A server goes through all its sessions for each look at its counters.
@@ -115,6 +117,7 @@ class Meter:
     def grant(self, queue):
         """The usage for one acquire and release, where so many contend."""
         say(f"{queue:,} for one lock")
+        self.until_empty()
         with contextlib.ExitStack() as stack:
             client, path = self.start(stack)
             request = {"workload": "contend", "contenders": queue, "sessions": queue, "grants": GRANTS, "path": path}
