@@ -26,6 +26,9 @@ struct Journal: Sendable {
     /// Writes that the process did not run for a while, up to this moment.
     func write(pause: Duration) { write("- paused \(pause.nanoseconds)") }
 
+    /// Writes how long a thread waited for a processor between the end of a pause and the stop of a contender.
+    func write(wait: Duration, of contender: String) { write("- waited \(wait.nanoseconds) \(contender)") }
+
     private func write(_ text: String) {
         let line = "\((ContinuousClock.now - start).nanoseconds) \(text)\n"
         _ = line.withCString { Foundation.write(descriptor, $0, strlen($0)) }
@@ -37,6 +40,7 @@ struct JournalLine {
     enum Content {
         case happened(path: String, LockHistory.Kind)
         case paused(Duration)
+        case waited(Duration, contender: String)
     }
 
     var time: ContinuousClock.Instant
@@ -48,8 +52,12 @@ struct JournalLine {
         guard fields.count >= 4, let time = Int64(fields[0]) else { return nil }
         self.time = start + .nanoseconds(time)
         if fields[1] == "-" {
-            guard let pause = Int64(fields[3]) else { return nil }
-            content = .paused(.nanoseconds(pause))
+            guard let length = Int64(fields[3]).map(Duration.nanoseconds) else { return nil }
+            switch (fields[2], fields.count) {
+            case ("paused", 4): content = .paused(length)
+            case ("waited", 5): content = .waited(length, contender: String(fields[4]))
+            default: return nil
+            }
         } else {
             guard let kind = LockHistory.Kind(fields.dropFirst(2), start: start) else { return nil }
             content = .happened(path: String(fields[1]), kind)

@@ -8,6 +8,8 @@ struct Judge {
     private var histories: [String: LockHistory] = [:]
     /// When the process of a contender did not run, by the name of the process.
     private var pauses: [Substring: [Range<ContinuousClock.Instant>]] = [:]
+    /// How long a thread waited for a processor between a pause and the stop of a contender, by the name of that.
+    private var waits: [String: Duration] = [:]
     /// The last znode of each contender.
     private var nodes: [LockHistory.Contender: NodePath] = [:]
     /// The znodes that the servers have deleted with their sessions.
@@ -44,6 +46,7 @@ struct Judge {
         for line in lines {
             switch line.content {
             case .paused: break
+            case .waited(let length, let contender): waits[contender] = length
             case .happened(let path, var kind):
                 // The process was stopped between the grant and this line, until the lease was over.
                 if case .granted(let contender, _, let until?) = kind, until < line.time,
@@ -134,7 +137,7 @@ struct Judge {
         guard case .lateCancellation(let contender, let delay?) = violation, let stop = end(of: contender, on: path)
         else { return nil }
         let paused = pauses(of: contender, during: (stop - delay)..<stop)
-        return paused > .zero ? delay - paused : nil
+        return paused > .zero ? delay - paused - waits[contender.name, default: .zero] : nil
     }
 
     /// Whether those whom the violation is about were done with the lock before an instant.

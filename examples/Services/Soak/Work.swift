@@ -12,6 +12,7 @@ struct Work: Sendable {
     let client: ZooKeeperClient
     let ledger: Ledger
     let journal: Journal
+    let pauses: Pauses
     let assignment: WorkerAssignment
 
     private static let attempts = Atomic(0)
@@ -210,6 +211,7 @@ struct Work: Sendable {
             _ = await renewals.result
         } onCancel: {
             tell(.cancelled(contender))
+            pauses.explainStop(of: contender.name)
         }
         tell(.bodyEnded(contender))
     }

@@ -33,10 +33,11 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
         try await untilInterrupted {
             let journal = try Journal(
                 file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)
-            writePauses(to: journal)
+            let pauses = Pauses(journal: journal)
             let ledger = try Ledger(assignment.place, assignment.omission)
             try await ZooKeeperClient.with(configuration) { client in
-                await Work(client: client, ledger: ledger, journal: journal, assignment: assignment).untilEnd()
+                await Work(client: client, ledger: ledger, journal: journal, pauses: pauses, assignment: assignment)
+                    .untilEnd()
             }
             // The locks are free, and the session has ended.
             try tellParent(assignment.number)
@@ -50,19 +51,5 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
         configuration.logger.logLevel = .critical
         configuration.connectTimeout = .seconds(60)
         return configuration
-    }
-
-    /// Writes down when this process did not run: it was stopped, or the processors were busy. What it is late with in
-    /// such a time is nobody's fault.
-    private func writePauses(to journal: Journal) {
-        Thread.detachNewThread {
-            var last = ContinuousClock.now
-            while true {
-                Thread.sleep(forTimeInterval: 0.01)
-                let now = ContinuousClock.now
-                if now - last > .milliseconds(40) { journal.write(pause: now - last) }
-                last = now
-            }
-        }
     }
 }
