@@ -9,19 +9,31 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `ZooKeeperError`: `notAuthorized` if `root` itself may not be listed, or what any request may throw.
     public func locks(beneath root: NodePath) async throws(ZooKeeperError) -> [LockSummary] {
-        try await locks(beneath: root) { _ in }
+        try await searchLocks(beneath: root) { _ in }.locks
     }
 
-    /// Does the same as ``locks(beneath:)``, and calls `onProgress` after each znode with the number of znodes read so
-    /// far.
-    package func locks(
+    /// Does the same as ``locks(beneath:)``, but also returns the znodes that were skipped for lack of permission.
+    /// Calls `onProgress` after each znode with the number of znodes read so far.
+    package func searchLocks(
         beneath root: NodePath, onProgress: @escaping @Sendable (Int) -> Void
-    ) async throws(ZooKeeperError) -> [LockSummary] {
+    ) async throws(ZooKeeperError) -> LockSearchResult {
         let result = await withTaskGroup(of: LockSearch.Look.self) { group in
             await LockSearch.search(root, self, in: &group, onProgress)
         }
-        return try result.get().sorted { $0.path.string < $1.path.string }
+        var found = try result.get()
+        found.locks.sort { $0.path.string < $1.path.string }
+        found.denied.sort { $0.string < $1.string }
+        return found
     }
+}
+
+/// The outcome of a search for locks.
+package struct LockSearchResult: Sendable {
+    package var locks: [LockSummary] = []
+    /// The znodes whose children the client has no permission to list. Locks may be held at or beneath them.
+    package var denied: [NodePath] = []
+
+    package init() {}
 }
 
 private enum LockSearch {
@@ -45,8 +57,8 @@ private enum LockSearch {
     static func search(
         _ root: NodePath, _ client: ZooKeeperClient, in group: inout TaskGroup<Look>,
         _ onProgress: @Sendable (Int) -> Void
-    ) async -> Result<[LockSummary], ZooKeeperError> {
-        var found: [LockSummary] = []
+    ) async -> Result<LockSearchResult, ZooKeeperError> {
+        var found = LockSearchResult()
         var pending = [root]
         var (running, done) = (0, 0)
         while true {
@@ -59,11 +71,12 @@ private enum LockSearch {
             done += 1
             switch look.finding {
             case .success(let finding):
-                if let lock = finding.lock { found.append(lock) }
+                if let lock = finding.lock { found.locks.append(lock) }
                 pending += finding.beneath
-            // The znode was deleted in the meantime, or this client may not see the locks there.
+            // The znode was deleted in the meantime.
             case .failure(let error) where error.code == .noNode: break
-            case .failure(let error) where error.code == .notAuthorized && look.path != root: break
+            case .failure(let error) where error.code == .notAuthorized && look.path != root:
+                found.denied.append(look.path)
             case .failure(let error):
                 group.cancelAll()
                 return .failure(error)

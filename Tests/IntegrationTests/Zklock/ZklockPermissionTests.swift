@@ -1,0 +1,38 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The subcommands that inspect locks, run by a user without read permission.
+@Suite(.weighty) struct ZklockPermissionTests {
+    @Test func unreadableLockIsNeverReportedAsFree() async throws {
+        try await SharedServer.withRoot { configuration in
+            let zklock = try Zklock(configuration)
+            var owner = configuration
+            owner.credentials = [.digest(user: "me", password: "secret")]
+            try await ZooKeeperClient.with(owner) { client in
+                var options = DistributedLock.Options()
+                options.acl = [.creator]
+                let hidden = try await client.lock("/locks/private", options: options).acquire()
+                for arguments in [["ls"], ["ls", "--json", "/locks"]] {
+                    let ended = try await zklock.run(arguments)
+                    #expect(ended.status == 125 && ended.output == "", "\(ended.error)")
+                    #expect(ended.error.contains("no permission to read /locks/private"), "\(ended.error)")
+                }
+                for command in ["ls", "test", "wait", "watch", "revoke"] {
+                    let ended = try await zklock.run([command, "/locks/private"])
+                    #expect(ended.status == 125 && ended.error.contains("notAuthorized"), "\(command): \(ended.error)")
+                }
+
+                let open = try await client.lock("/locks/open").acquire()
+                let partial = try await zklock.run(["ls"])
+                #expect(partial.status == 0 && partial.output.contains("/locks/open"), "\(partial.error)")
+                #expect(partial.error.contains("incomplete: no permission to read /locks/private"), "\(partial.error)")
+                let complete = try await Shell.run("sh", "ZKLOCK_AUTH=me:secret \"$ZKLOCK\" ls", zklock)
+                #expect(complete.output.contains("/locks/private") && complete.error == "", "\(complete.error)")
+                await open.release()
+                await hidden.release()
+            }
+        }
+    }
+}
