@@ -23,7 +23,9 @@ struct ChildProcess {
         switch spawn(name, arguments, search: true) {
         case .failure(let error) where error.code == ENOEXEC:
             // A script without a `#!` line is run by the shell, as everywhere.
-            guard case .success(let path) = ProgramFile.find(name) else { return .failure(error) }
+            guard case .success(let path) = ProgramFile.find(name), !ProgramFile.isBinary(path) else {
+                return .failure(error)
+            }
             return spawn(
                 Array("/bin/sh".utf8CString), [Array("sh".utf8CString), path] + arguments.dropFirst(), search: false)
         case let result:

@@ -118,9 +118,9 @@ struct CommandOptions: ParsableArguments {
         plan.configuration.connectTimeout = min(plan.connectLimit + .seconds(10), .seconds(86_400))
         let command = RawArguments.command
         // A command that cannot be run is no reason to wait for the lock.
-        if let name = command.first, case .failure(let error) = ProgramFile.find(name) {
-            if !quiet { Zklock.complain(plan.refusal(error.code)) }
-            Glibc.exit(ExitStatus(startError: error.code).rawValue)
+        if let name = command.first, let fault = ProgramFault.find(in: name) {
+            if !quiet { Zklock.complain(plan.refusal(fault)) }
+            Glibc.exit(ExitStatus(startError: fault.code).rawValue)
         }
         let run = try LockedRun(plan, command)
         Zklock.inTasks { [run] in

@@ -89,7 +89,7 @@ extension LockedRun {
             guard plan.isElection, interruption == nil else { return RunEnding(.lost) }
             campaignAgain()
         case .failed(let code):
-            voice.error(plan.refusal(code))
+            voice.error(plan.refusal(.explain(code, of: RawArguments.command.first ?? [0])))
             return RunEnding(startError: code)
         case .suspended(let signal): await suspend(by: signal)
         case .stopping(let overdue):

@@ -1,4 +1,3 @@
-import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
@@ -46,7 +45,7 @@ struct RunPlan: Sendable {
     }
 
     /// Returns the message that the command cannot be run.
-    func refusal(_ code: Int32) -> String { "cannot run \(program): \(String(cString: strerror(code)))" }
+    func refusal(_ fault: ProgramFault) -> String { "cannot run \(program): \(fault.reason)" }
 
     /// Warns if the lock is meant to be private, but its path exists and gives rights to everybody.
     func warnIfPathIsOpen(_ client: ZooKeeperClient) async {
