@@ -5,10 +5,12 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-// Variadic in C, as the next one.
+// Variadic in C, as are the next two.
 static inline int cprocess_become_subreaper(void) { return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); }
 
 static inline void cprocess_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
+
+static inline int cprocess_signal_on_parent_death(int signal) { return prctl(PR_SET_PDEATHSIG, signal, 0, 0, 0); }
 
 // Declared by the system's header only for _GNU_SOURCE, and a mutable global.
 extern char **environ;

@@ -10,6 +10,11 @@ package enum ThisProcess {
     /// - Returns: whether the kernel agreed.
     package static func becomeSubreaper() -> Bool { cprocess_become_subreaper() == 0 }
 
+    /// Makes the kernel kill this process when the thread that forked it ends.
+    ///
+    /// - Returns: whether the kernel agreed.
+    package static func dieWithParent() -> Bool { cprocess_signal_on_parent_death(SIGKILL) == 0 }
+
     /// Names the calling thread. `ps` and `killall` use the name of the main thread. The kernel keeps 15 bytes.
     package static func setName(_ name: String) { cprocess_name_thread(name) }
 

@@ -7,7 +7,7 @@ import Testing
         GuardianOrder.start(
             .init(
                 path: "/a b", node: "/a b/x-lock-0000000001", token: "17", deadline: .max, killAfter: 5, margin: 6,
-                takesTerminal: true)),
+                takesTerminal: true, reportsTypedSignals: true)),
         .extend(12), .signal(15), .resume, .stop, .resign,
     ])
     func ordersArriveAsTheyWereSent(order: GuardianOrder) {
@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: [
         GuardianReport.started(pid: 12), .refused, .failed(2), .suspended(20), .stopping(overdue: true),
-        .stopping(overdue: false), .resigning, .killing, .ended(status: 256, stopped: true, left: 3),
+        .stopping(overdue: false), .resigning, .typed(2), .killing, .ended(status: 256, stopped: true, left: 3),
     ])
     func reportsArriveAsTheyWereSent(report: GuardianReport) {
         #expect(GuardianReport(text: report.text) == report)

@@ -102,17 +102,24 @@ extension Guardian {
         var status: Int32 = 0
         while case let pid = waitpid(-1, &status, WNOHANG), pid > 0 {
             if pid == child { self.status = status }
+            if pid == witness?.pid { witness = nil }
         }
     }
 
     private mutating func finishIfAllGone() {
         reapAll()
-        if !hasDescendants { finish(status ?? 0, left: 0) }
+        if !hasDescendants() { finish(status ?? 0, left: 0) }
     }
 
-    /// Whether any process is left. A process that loses its parent becomes a child of this one, so without children
-    /// there are no descendants.
-    var hasDescendants: Bool {
+    /// Returns whether any process of the command is left. A process that loses its parent becomes a child of this
+    /// one, so without children there are no descendants.
+    mutating func hasDescendants() -> Bool {
+        // The witness is a child, too. It is dismissed when it is the last one.
+        if let witness = witness?.pid, status != nil,
+            ProcessTree.current().descendants(of: getpid()).allSatisfy({ $0.pid == witness })
+        {
+            takeTerminalBack()
+        }
         var information = siginfo_t()
         return waitid(P_ALL, 0, &information, WEXITED | WNOHANG | WNOWAIT) == 0 || errno != ECHILD
     }

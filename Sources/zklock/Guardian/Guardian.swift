@@ -48,6 +48,8 @@ struct Guardian {
     /// Whether the command was asked to give up the leadership.
     private var isResigning = false
     private var reserve: ProcessReserve
+    /// The witness in the command's process group, until it is reaped.
+    var witness: TerminalWitness?
     private var hadTerminal = false
     /// Whether the command had the terminal when it ended.
     private var endedWithTerminal = false
@@ -172,13 +174,16 @@ struct Guardian {
         let foreground = start.takesTerminal && terminal?.isWithJob == true ? terminal?.descriptor : nil
         let process = ChildProcess(
             arguments: command, mask: originalMask, terminal: foreground)
+        if start.reportsTypedSignals, terminal != nil { witness = TerminalWitness(reportingTo: socket) }
         switch process.start() {
         case .success(let pid):
+            witness?.join(group: pid)
             child = pid
             tell(.started(pid: pid))
         case .failure(let error):
             // The terminal may have been given to the child before that failed.
             if let terminal, foreground != nil { terminal.give(to: terminal.job) }
+            witness?.dismiss()
             tell(.failed(error.code))
             exit(0)
         }
@@ -196,6 +201,7 @@ struct Guardian {
             var status: Int32 = 0
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
+            if pid == witness?.pid, WaitStatus(status).suspendedBy == nil { witness = nil }
             guard pid == child else { continue }
             if let signal = WaitStatus(status).suspendedBy { suspended(by: signal) } else { self.status = status }
         }
@@ -222,7 +228,7 @@ struct Guardian {
     /// so they are waited for only on demand. The processes of a command that was killed, or has resigned, are ended:
     /// otherwise they would go on working after the next holder has begun.
     private mutating func ended(_ status: Int32) {
-        guard hasDescendants else { return finish(status, left: 0) }
+        guard hasDescendants() else { return finish(status, left: 0) }
         if WaitStatus(status).endedBy != nil { return endAll() }
         guard waitsForAll else { return isResigning ? endAll() : finish(status, left: 0) }
         // Each of these processes that ends leads here again.
@@ -246,8 +252,10 @@ struct Guardian {
         (hadTerminal, endedWithTerminal, isOutlived) = (false, false, false)
     }
 
-    private mutating func takeTerminalBack() {
+    mutating func takeTerminalBack() {
         if let child, terminal?.takeBack(from: child) == true { endedWithTerminal = true }
+        witness?.dismiss()
+        witness = nil
     }
 }
 

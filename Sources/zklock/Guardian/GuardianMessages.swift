@@ -33,6 +33,8 @@ enum GuardianOrder: Hashable, Sendable {
         var stopSignal = SIGTERM
         /// Whether the lock is held until everything that the command has started has ended.
         var waitsForAll = false
+        /// Whether zklock needs ``GuardianReport/typed(_:)``.
+        var reportsTypedSignals = false
     }
 
     var text: String {
@@ -42,6 +44,7 @@ enum GuardianOrder: Hashable, Sendable {
             [
                 "start", start.path, start.node, start.token, "\(start.deadline)", "\(start.killAfter)",
                 "\(start.margin)", "\(start.takesTerminal)", "\(start.stopSignal)", "\(start.waitsForAll)",
+                "\(start.reportsTypedSignals)",
             ].joined(separator: "\n")
         case .extend(let deadline): "extend\n\(deadline)"
         case .signal(let number): "signal\n\(number)"
@@ -55,15 +58,16 @@ enum GuardianOrder: Hashable, Sendable {
     init?(text: String) {
         let fields = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         switch (fields.first, fields.count) {
-        case ("start", 10):
+        case ("start", 11):
             guard let deadline = Int64(fields[4]), let killAfter = Int64(fields[5]), let margin = Int64(fields[6]),
                 let takesTerminal = Bool(fields[7]), let stopSignal = Int32(fields[8]),
-                let waitsForAll = Bool(fields[9])
+                let waitsForAll = Bool(fields[9]), let reportsTypedSignals = Bool(fields[10])
             else { return nil }
             self = .start(
                 Start(
                     path: fields[1], node: fields[2], token: fields[3], deadline: deadline, killAfter: killAfter,
-                    margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll))
+                    margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll,
+                    reportsTypedSignals: reportsTypedSignals))
         case ("extend", 2):
             guard let deadline = Int64(fields[1]) else { return nil }
             self = .extend(deadline)
@@ -88,6 +92,8 @@ enum GuardianReport: Hashable, Sendable {
     case failed(Int32)
     /// The command was suspended by this signal, and waits for ``GuardianOrder/resume``.
     case suspended(Int32)
+    /// The terminal has sent this signal to the command, because the user typed its key; see ``TerminalWitness``.
+    case typed(Int32)
     /// All processes were asked to end. If `overdue` is set, the reason is that the lease was running out, and not an
     /// order.
     case stopping(overdue: Bool)
@@ -110,6 +116,7 @@ enum GuardianReport: Hashable, Sendable {
         case .refused: "refused"
         case .failed(let code): "failed \(code)"
         case .suspended(let signal): "suspended \(signal)"
+        case .typed(let signal): "typed \(signal)"
         case .stopping(let overdue): "stopping \(overdue)"
         case .resigning: "resigning"
         case .outlived: "outlived"
@@ -127,6 +134,7 @@ enum GuardianReport: Hashable, Sendable {
         case ("refused", 1): self = .refused
         case ("failed", 2): self = .failed(number ?? 0)
         case ("suspended", 2): self = .suspended(number ?? 0)
+        case ("typed", 2): self = .typed(number ?? 0)
         case ("stopping", 2): self = .stopping(overdue: fields[1] == "true")
         case ("resigning", 1): self = .resigning
         case ("outlived", 1): self = .outlived

@@ -10,12 +10,13 @@ enum SignalPipe {
     /// ignored (`nohup`), and then the programs that it starts ignore them as well.
     static func catchSignals(_ numbers: [Int32]) {
         _ = ends
-        for number in numbers {
-            var current = sigaction()
-            sigaction(number, nil, &current)
-            let isIgnored = unsafeBitCast(current.__sigaction_handler.sa_handler, to: Int.self) == 1
-            if !isIgnored { install(number) }
-        }
+        for number in numbers where !isIgnored(number) { install(number) }
+    }
+
+    static func isIgnored(_ number: Int32) -> Bool {
+        var current = sigaction()
+        sigaction(number, nil, &current)
+        return unsafeBitCast(current.__sigaction_handler.sa_handler, to: Int.self) == 1
     }
 
     /// Calls `handler` with each caught signal, on a thread of its own.

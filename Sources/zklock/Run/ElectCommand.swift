@@ -23,9 +23,10 @@ struct ElectCommand: ParsableCommand {
             next candidate is elected. A service manager that restarts zklock (systemd, with Restart=always) makes it \
             a candidate again.
 
-            Signals are passed on to the command. A SIGTERM or SIGINT also ends the candidacy: zklock exits when the \
-            command has ended, even if the leadership is lost in the meantime. A SIGHUP or SIGQUIT ends the candidacy \
-            only while zklock waits to be elected, or when the leadership has just been lost.
+            Signals are forwarded to the command; `man zklock` lists the exceptions. A SIGTERM, a SIGINT or Ctrl-C \
+            also ends the candidacy, even if the command handles it: zklock exits when the command has ended, even if \
+            the leadership is lost in the meantime. A SIGHUP or SIGQUIT ends the candidacy only while zklock waits to \
+            be elected, or when the leadership has just been lost.
 
             Exit status: that of the command (128 + n if signal n ended it, or zklock while it waited); 123 if \
             somebody asked zklock to end and the leadership was lost before the command had ended; 125 if zklock \

@@ -17,7 +17,7 @@ extension LockedRun {
     mutating func keep(_ ending: RunEnding) -> RunEnding? {
         guard let holdFor = plan.holdFor, loss == nil, interruption == nil, !isStopping else { return ending }
         // Ctrl-C went only to the command, which had the terminal, but is meant for zklock, too.
-        if case .interrupted(tellingJob: true) = ending { return ending }
+        if isInterruptedAtTerminal || ending == .interrupted(tellingJob: true) { return ending }
         let rest = grant + holdFor - .now
         guard rest > .zero else { return ending }
         kept = ending
@@ -33,11 +33,8 @@ extension LockedRun {
     /// Handles a signal while the lock is kept. It ends the wait, which is no failure of the command that has ended.
     /// Only an interrupt from a person is meant for the whole script.
     func signalWhileKeeping(_ number: Int32) -> RunEnding? {
-        switch number {
-        case SIGINT: RunEnding(signal: number)
-        case SIGHUP, SIGQUIT, SIGTERM: kept
-        default: nil
-        }
+        if Self.harmless.contains(number) { return nil }
+        return number == SIGINT ? RunEnding(signal: number) : kept
     }
 
     /// Queues again after the leadership was lost. No process is left that acts as a leader.

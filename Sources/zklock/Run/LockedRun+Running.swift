@@ -38,7 +38,9 @@ extension LockedRun {
                 // In a pipeline, other processes of the job may use the terminal. The command then gets it when it asks
                 // for it.
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
-                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll),
+                stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
+                // Otherwise zklock exits with the command in any case.
+                reportsTypedSignals: plan.isElection || plan.holdFor != nil),
             with: lease, every: timeout / 40)
         return nil
     }
@@ -99,6 +101,7 @@ extension LockedRun {
                     ? "\(plan.path): the servers have not answered for too long; the command is asked to end"
                     : "\(plan.path): the lock is lost (\(lossText)); the command is asked to end")
         case .resigning: isStopping = true
+        case .typed(let signal): typed(signal)
         case .outlived: voice.detail("the command has ended; what it has started is waited for")
         case .killing: voice.detail("killing the processes that are left")
         case .ended(let status, let stopped, let left, let hadTerminal):
@@ -109,8 +112,8 @@ extension LockedRun {
             voice.detail("the command ended with \(status.exitCode)")
             // A SIGINT that zklock has sent did not come from the terminal, and the rest of the job goes on.
             let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
-            let ending = RunEnding(status, hadTerminal: hadTerminal && !isOwnSignal)
-            let isInterrupted = interruption != nil || ending == .interrupted(tellingJob: true)
+            let ending = RunEnding(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
+            let isInterrupted = interruption != nil || isInterruptedAtTerminal || ending == .interrupted(tellingJob: true)
             // A command that was asked to give up the leadership, and did, stands for election again, as after a loss.
             guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
                 return stopped || isLastResort ? RunEnding(.lost) : keep(ending)

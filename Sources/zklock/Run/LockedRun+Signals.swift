@@ -10,8 +10,16 @@ extension LockedRun {
     /// Time for the waiting line to disappear before the shell's prompt appears.
     private static let patience = Duration.milliseconds(50)
 
-    /// The signals that are caught and passed on to the command.
-    private static let forwarded = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGTSTP, SIGCONT]
+    /// The signals that are caught and forwarded to the command. The others cannot be caught, or concern zklock's own
+    /// process: its faults, its children, its use of pipes and the terminal, and ``ProcessReserve``.
+    private static let forwarded =
+        [
+            SIGHUP, SIGINT, SIGQUIT, SIGABRT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM, SIGCONT, SIGTSTP, SIGURG, SIGXCPU,
+            SIGXFSZ, SIGVTALRM, SIGPROF, SIGWINCH, SIGIO, SIGPWR,
+        ] + Array(__libc_current_sigrtmin()...__libc_current_sigrtmax())
+
+    /// The forwarded signals that do not end zklock while no command runs.
+    static let harmless = [SIGUSR1, SIGUSR2, SIGURG, SIGWINCH, SIGTSTP, SIGCONT]
 
     /// The signals that ask a program to end. SIGHUP is not one of them, since many services read their configuration
     /// again on it, nor is SIGQUIT, on which others print what their threads do.
@@ -33,9 +41,18 @@ extension LockedRun {
         guard lease != nil, kept == nil else { return await signalWithoutCommand(number) }
         // This matters even if the lock is not lost yet. It may be lost while the command is ending, and whoever sent
         // the signal does not want another term.
-        if Self.ending.contains(number) || [SIGHUP, SIGQUIT].contains(number) && hasToEnd { interruption = number }
+        if asksToEnd(number) { interruption = number }
         guardian.send(.signal(number))
         return nil
+    }
+
+    /// Handles a signal that the terminal has sent to the command instead of zklock.
+    mutating func typed(_ number: Int32) {
+        if asksToEnd(number) { isInterruptedAtTerminal = true }
+    }
+
+    private func asksToEnd(_ number: Int32) -> Bool {
+        Self.ending.contains(number) || [SIGHUP, SIGQUIT].contains(number) && hasToEnd
     }
 
     /// Whether the command has to end, whatever the guardian has reported so far.
@@ -50,7 +67,7 @@ extension LockedRun {
             SignalPipe.restoreDefault(number)
             kill(getpid(), number)
         case SIGCONT: SignalPipe.install(SIGTSTP)
-        case SIGUSR1, SIGUSR2: break
+        case _ where Self.harmless.contains(number): break
         default:
             interruption = interruption ?? number
             voice.clear()

@@ -51,6 +51,8 @@ struct LockedRun {
     var isAnnounced = false
     /// The signal that asked zklock to end, whether or not it could be passed on to a command. No other term follows.
     var interruption: Int32?
+    /// Whether the user has interrupted the command while it had the terminal. No other term follows.
+    var isInterruptedAtTerminal = false
     var loss: LossReason?
     /// Whether the command is being ended, or was asked to end by somebody who wants the lock.
     var isStopping = false

@@ -6,6 +6,16 @@ import ZooKeeperLocks
 
 /// How a term of `zklock elect` ends, and whether another one follows.
 @Suite(.weighty) struct ZklockTermTests {
+    @Test(arguments: [0, 1] as [Int32])
+    func commandThatExitsImmediatelyHasOneTerm(status: Int32) async throws {
+        try await SharedServer.withRoot { configuration in
+            let ended = try await Zklock(configuration).run([
+                "elect", "/x", "--", "sh", "-c", "echo ran; exit \(status)",
+            ])
+            #expect(ended.status == status && ended.output == "ran\n", "\(ended.error)")
+        }
+    }
+
     @Test func nothingOfARevokedLeaderRunsInTheNextTerm() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
