@@ -12,6 +12,8 @@ struct WaitCommand: AsyncParsableCommand {
             This command does not enter the queue, so it holds up nobody, and everybody in the queue comes first. \
             Somebody else may hold the lock again by the time it ends. To do something under the lock, use zklock run.
 
+            Inside a zklock run that keeps the lock from becoming free, a wait without --timeout fails with 125.
+
             Exit status: 0 if the lock is free, 124 if it is not free in time, 125 if that cannot be determined, 64 \
             for a wrong command line.
 
@@ -65,6 +67,24 @@ struct WaitCommand: AsyncParsableCommand {
         }
         let timer = deadline.map { TimerThread.shared.schedule(at: $0) { waiting.cancel() } }
         defer { if let timer { TimerThread.shared.cancel(timer) } }
-        return (try await waiting.value, last.withLock { $0 })
+        // Returns whether it has ended the wait.
+        let monitor = Task { [path, shared] () -> Bool in
+            guard deadline == nil else { return false }
+            let isBlocked = await NestedLock.waitsForItself(at: path, client) { queue in
+                queue.permits != nil ? .permits(1) : shared ? .read : .exclusive
+            }
+            if isBlocked { waiting.cancel() }
+            return isBlocked
+        }
+        defer { monitor.cancel() }
+        let isFree = try await waiting.value
+        monitor.cancel()
+        if !isFree, await monitor.value {
+            throw LockError.wouldDeadlock(
+                path,
+                "this command runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside, "
+                    + "or set --timeout if the enclosing command does not wait for this one")
+        }
+        return (isFree, last.withLock { $0 })
     }
 }

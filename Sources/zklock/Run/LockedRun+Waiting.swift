@@ -34,6 +34,8 @@ extension LockedRun {
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.tries : 0
                 if tries > 0 { plan.timeout = .zero }
+                let monitor = Self.monitorNesting(plan, client, feed)
+                defer { monitor?.cancel() }
                 for attempt in 1... {
                     do {
                         let lease = try await plan.acquire(client, since: begin) { feed.yield(.position($0)) }
@@ -48,6 +50,28 @@ extension LockedRun {
             }
         }
         lease = nil
+    }
+
+    /// Starts a task that reports if a wait for a permit depends on an enclosing run.
+    private static func monitorNesting(
+        _ plan: RunPlan, _ client: ZooKeeperClient, _ feed: AsyncStream<Event>.Continuation
+    ) -> Task<Void, Never>? {
+        guard case .permits = plan.share, plan.timeout != .zero else { return nil }
+        let grace = min(NestedLock.grace, plan.timeout.map { $0 / 4 } ?? NestedLock.grace)
+        return Task {
+            let isBlocked = await NestedLock.waitsForItself(at: plan.path, client, grace: grace) { _ in .permits(1) }
+            if isBlocked { feed.yield(.waitsForItself) }
+        }
+    }
+
+    /// Ends a wait without a timeout. Any other wait continues, because the enclosing run may end in time.
+    mutating func waitsForItself() -> RunEnding? {
+        guard lease == nil, interruption == nil else { return nil }
+        isWaitingForItself = true
+        guard plan.timeout == nil else { return nil }
+        let remedy = "leave out zklock here, or set --timeout if the enclosing command does not wait for this one"
+        voice.error("\(LockError.wouldDeadlock(plan.path, "\(NestedLock.lackOfPermits): \(remedy)"))")
+        return RunEnding(.failed)
     }
 
     mutating func connected(_ client: ZooKeeperClient) {
@@ -127,7 +151,8 @@ extension LockedRun {
             return RunEnding(.failed)
         }
         let error = LockError.timedOut(plan.path, ahead: ahead ?? self.ahead, holder: holder)
-        if plan.conflictExitCode == 0 { voice.detail("\(error)") } else { voice.error("\(error)") }
+        let text = "\(error)" + (isWaitingForItself ? "; \(NestedLock.lackOfPermits)" : "")
+        if plan.conflictExitCode == 0 { voice.detail(text) } else { voice.error(text) }
         return .exit(plan.conflictExitCode)
     }
 

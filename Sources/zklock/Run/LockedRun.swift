@@ -17,6 +17,8 @@ struct LockedRun {
         case unreachable
         /// The time to wait is over, and so is a little more, in which the wait should have reported that itself.
         case overdue
+        /// No permit can be granted before an enclosing run ends.
+        case waitsForItself
         case signal(Int32)
         case guardian(GuardianReport?)
         case lease(LeaseEvent, of: Lease)
@@ -47,6 +49,8 @@ struct LockedRun {
     var own: NodePath?
     /// The number of contenders ahead, when the servers last told it.
     var ahead: Int?
+    /// Whether the wait depends on an enclosing run, which explains a timeout.
+    var isWaitingForItself = false
     /// Whether a log has been told whom this run waits for.
     var isAnnounced = false
     /// The signal that asked zklock to end, whether or not it could be passed on to a command. No other term follows.
@@ -118,6 +122,7 @@ struct LockedRun {
         case .failed(let error): return await failure(error)
         case .unreachable: return unreachable()
         case .overdue: return overdue()
+        case .waitsForItself: return waitsForItself()
         case .signal(let number): return await signal(number)
         case .guardian(let report): return kept == nil ? await told(report) : nil
         case .lease(let event, let lease): if lease === self.lease { return happened(event) }

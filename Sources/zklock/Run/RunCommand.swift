@@ -29,7 +29,9 @@ struct RunCommand: ParsableCommand {
             Ctrl-C stops the script around zklock as well, unless the command handles it and exits by itself.
 
             A run inside another run of the same lock is refused, since it would wait for itself. With --permits it \
-            takes one more permit. When all holders do that at the same time, they wait for each other: set --timeout.
+            takes one more permit. If that permit cannot be granted until an enclosing run ends, a run without \
+            --timeout fails with 125 after a second. When several holders each wait for one more permit, they can \
+            deadlock, which zklock does not detect: set --timeout.
 
             Exit status: that of the command (128 + n if signal n ended it); 124 if the lock was not obtained in time; \
             123 if it was lost while the command ran, or before it could be started; 125 if zklock itself failed; 126 \

@@ -1,0 +1,54 @@
+import ZooKeeper
+import ZooKeeperLocks
+
+/// A queue as seen by a zklock that runs inside other runs, which keep their locks until it has ended.
+struct NestedQueue {
+    let snapshot: QueueSnapshot
+    private let enclosing: Set<Substring>
+
+    /// - Parameter enclosing: The names of the enclosing runs' znodes.
+    init(_ snapshot: QueueSnapshot, enclosing: Set<Substring>) {
+        self.snapshot = snapshot
+        self.enclosing = enclosing
+    }
+
+    /// The claims of the enclosing runs that are in this queue.
+    var enclosingClaims: [Claim] { snapshot.entries.filter { enclosing.contains($0.node.name) }.map(\.claim) }
+
+    /// Returns whether `claim` cannot be granted before an enclosing run ends. Because the queue is FIFO, that is also
+    /// the case if a waiter ahead depends on an enclosing run.
+    ///
+    /// - Parameter session: The session of the contender. If it is not in the queue, all entries are ahead of it.
+    func blocks(_ claim: Claim, of session: Int64?) -> Bool {
+        var held: [Claim] = []
+        var reserved = 0
+        func conflicts(_ claim: Claim) -> Bool {
+            guard !held.isEmpty else { return false }
+            switch claim {
+            case .exclusive, .write: return true
+            case .read: return held.contains { $0 != .read }
+            case .permits(let count):
+                // On a path that is not a semaphore's, the acquire fails by itself.
+                guard let permits = snapshot.permits else { return false }
+                return held.reduce(reserved + count) { $0 + Self.permits(of: $1) } > permits
+            }
+        }
+        for entry in snapshot.entries {
+            if enclosing.contains(entry.node.name) {
+                held.append(entry.claim)
+            } else if entry.session == 0, !entry.isHidden, held.isEmpty {
+                // Persistent znodes at the head reserve permits while their number is being reduced.
+                reserved += Self.permits(of: entry.claim)
+            } else if entry.session == session {
+                break
+            } else if conflicts(entry.claim) {
+                return true
+            }
+        }
+        return conflicts(claim)
+    }
+
+    private static func permits(of claim: Claim) -> Int {
+        if case .permits(let count) = claim { count } else { 0 }
+    }
+}
