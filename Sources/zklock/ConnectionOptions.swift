@@ -13,7 +13,7 @@ struct ConnectionOptions: ParsableArguments {
 
     @Option(
         help: .init(
-            "How long the servers keep the lock without hearing from zklock (default: 15s; they may adjust it).",
+            "How long the servers keep the lock without hearing from zklock (default: 12s; they may adjust it).",
             valueName: "duration"),
         transform: Duration.init(argument:))
     var sessionTimeout: Duration?
@@ -25,7 +25,8 @@ struct ConnectionOptions: ParsableArguments {
             valueName: "file"), completion: .file())
     var authFile: String?
 
-    static let usualSessionTimeout = Duration.seconds(15)
+    /// The library's default: four ticks of a server without a `tickTime` setting.
+    static let usualSessionTimeout = Duration.seconds(12)
 
     mutating func validate() throws {
         if let sessionTimeout, sessionTimeout < .seconds(1) || sessionTimeout > .seconds(600) {
