@@ -27,9 +27,11 @@ struct ConnectionOptions: ParsableArguments {
 
     /// The library's default: four ticks of a server without a `tickTime` setting.
     static let usualSessionTimeout = Duration.seconds(12)
+    /// The session timeouts that the client supports.
+    static let sessionTimeouts = Duration.seconds(1)...Duration.seconds(600)
 
     mutating func validate() throws {
-        if let sessionTimeout, sessionTimeout < .seconds(1) || sessionTimeout > .seconds(600) {
+        if let sessionTimeout, !Self.sessionTimeouts.contains(sessionTimeout) {
             throw ValidationError("--session-timeout \(sessionTimeout.brief): choose 1 second to 10 minutes")
         }
         servers = try chosenServers()

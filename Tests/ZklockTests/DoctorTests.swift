@@ -35,20 +35,14 @@ import Testing
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)
     }
 
-    @Test func ticksThatAreTooLongForTheUsualSessionsAreTold() {
-        #expect(DoctorCommand.adviceOnTicks(of: .seconds(2), areEqual: true) == nil)
-        #expect(DoctorCommand.adviceOnTicks(of: .seconds(3), areEqual: true)?.contains("12.0 s or more") == true)
-        #expect(DoctorCommand.adviceOnTicks(of: .seconds(2), areEqual: false)?.contains("same tickTime") == true)
-    }
-
     @Test func serversOfLinesToComeAreNamed() {
         #expect(ServerAnswer.isTested([3, 5, 3]) && ServerAnswer.isTested([3, 9, 12]))
         #expect(!ServerAnswer.isTested([3, 10, 0]) && !ServerAnswer.isTested([4, 0]))
     }
 
     @Test func theTimeoutFitsTheRoundTrips() {
-        #expect(DoctorCommand.recommended(worstWrite: .milliseconds(2)) == .seconds(10))
-        #expect(DoctorCommand.recommended(worstWrite: .milliseconds(500)) == .seconds(25))
-        #expect(DoctorCommand.recommended(worstWrite: .seconds(100)) == .seconds(600))
+        #expect(TimeoutCheck.recommended(worstWrite: .milliseconds(2)) == .seconds(10))
+        #expect(TimeoutCheck.recommended(worstWrite: .milliseconds(500)) == .seconds(25))
+        #expect(TimeoutCheck.recommended(worstWrite: .seconds(100)) == .seconds(600))
     }
 }

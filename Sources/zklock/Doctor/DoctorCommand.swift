@@ -13,6 +13,10 @@ struct DoctorCommand: AsyncParsableCommand {
             the path. The exit status is 125 if something is wrong; mere hints do not count. zklock is tested with \
             ZooKeeper \(ServerAnswer.testedVersions).
 
+            A session timeout of less than four server ticks is an error, because two clients can then hold a lock at \
+            the same time. The tick is read with the four-letter command conf. If a server does not allow that, the \
+            tick is inferred from the shortest and longest session timeouts that it grants, or reported as unknown.
+
             Examples:
               zklock doctor
               zklock doctor --servers zk1:2181,zk2:2181,zk3:2181 /locks
@@ -26,12 +30,12 @@ struct DoctorCommand: AsyncParsableCommand {
     func run() async throws {
         var findings = Findings()
         library(&findings)
-        await members(&findings)
+        let check = await members(&findings)
         do {
             var configuration = try connection.configuration()
             configuration.connectTimeout = .seconds(5)
             let client = try await ZooKeeperClient.connect(configuration)
-            await session(client, asked: configuration.sessionTimeout, &findings)
+            await session(client, asked: configuration.sessionTimeout, check, &findings)
             await lock(client, &findings)
             await containers(client, &findings)
             await client.close()
@@ -56,9 +60,9 @@ struct DoctorCommand: AsyncParsableCommand {
         }
     }
 
-    private func members(_ findings: inout Findings) async {
+    private func members(_ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
-        var ticks: Set<Duration> = []
+        var timings: [ServerTiming] = []
         let servers = ServerProbe.servers(in: connection.checkedServers)
         for server in servers {
             guard let text = await server.ask("srvr") else {
@@ -87,7 +91,7 @@ struct DoctorCommand: AsyncParsableCommand {
                     "these are \(ServerAnswer.testedVersions): look for a newer zklock")
             }
             let settings = await server.ask("conf").map(ServerAnswer.init)
-            if let tick = settings?["tickTime"].flatMap({ Int64($0) }) { ticks.insert(.milliseconds(tick)) }
+            timings.append(await ServerTiming(of: server, settings: settings, isObserver: mode == "observer"))
             if let limit = settings?["maxClientCnxns"] {
                 let advice = "each zklock needs one while it runs or waits"
                 findings.good(
@@ -96,19 +100,19 @@ struct DoctorCommand: AsyncParsableCommand {
                 )
             }
         }
-        if let tick = ticks.max() {
-            let advice = Self.adviceOnTicks(of: tick, areEqual: ticks.count == 1)
-            if let advice { findings.odd("the servers' tick is \(tick.brief)", advice) }
-        }
+        let check = TimeoutCheck(servers: timings)
+        for finding in check.findings { findings.add(finding) }
         if leaders == 0, servers.count > 1 { findings.odd("none of these leads", "name all members with --servers") }
         if leaders > 1 {
             findings.bad("\(leaders) of these servers lead", "they are not one ensemble: name the members of one")
         }
+        return check
     }
 
-    private func session(_ client: ZooKeeperClient, asked: Duration, _ findings: inout Findings) async {
+    private func session(
+        _ client: ZooKeeperClient, asked: Duration, _ check: TimeoutCheck, _ findings: inout Findings
+    ) async {
         findings.good("connected to \(client.connectedServer ?? "?")")
-        let timeout = client.sessionTimeout
         do throws(ZooKeeperError) {
             var reads: [Duration] = []
             var writes: [Duration] = []
@@ -127,17 +131,7 @@ struct DoctorCommand: AsyncParsableCommand {
                 "a read takes \(Self.median(reads).brief), a write \(Self.median(writes).brief), "
                     + "at worst \(worst.brief)"
             )
-            let wanted = Self.recommended(worstWrite: worst)
-            let text = "session timeout \(timeout.brief)" + (timeout == asked ? "" : ", asked for \(asked.brief)")
-            if timeout < wanted {
-                findings.odd(
-                    "\(text): too short for writes this slow",
-                    "use --session-timeout \(Int(wanted.components.seconds))s; "
-                        + "the servers allow up to maxSessionTimeout (20 ticks)"
-                )
-            } else {
-                findings.good("\(text); \(wanted.brief) would be enough for these round trips")
-            }
+            findings.add(check.finding(granted: client.sessionTimeout, requested: asked, worstWrite: worst))
         } catch {
             findings.bad("\(error)", "the connection is not good enough for locks, or a quorum is missing")
         }
@@ -189,19 +183,6 @@ struct DoctorCommand: AsyncParsableCommand {
             + "servers remove \(manyPaths) idle paths a minute, or as many as -Dznode.container.maxPerMinute allows"
     }
 
-    /// Returns `nil` if there is nothing to say.
-    ///
-    /// - Parameter tick: The longest tick of the servers.
-    static func adviceOnTicks(of tick: Duration, areEqual: Bool) -> String? {
-        guard areEqual else { return "others have a shorter one: set the same tickTime in all members" }
-        let least = tick * 4
-        let usual = ZooKeeperClient.Configuration(servers: "").sessionTimeout
-        guard least > usual else { return nil }
-        return
-            "a lease needs a session timeout of 4 ticks: set tickTime=2000 in all members, or \(least.brief) or more in "
-            + "each program, since the library's default is \(usual.brief)"
-    }
-
     private static func advice(_ error: any Error) -> String {
         guard case LockError.session(let error) = error else { return "see above" }
         switch error.code {
@@ -228,35 +209,8 @@ struct DoctorCommand: AsyncParsableCommand {
     private static func median(_ times: [Duration]) -> Duration {
         times.isEmpty ? .zero : times.sorted()[times.count / 2]
     }
-
-    /// Returns the session timeout that suits servers whose slowest write took `worstWrite`.
-    ///
-    /// A lease is renewed six times in a session timeout, and has a twelfth of the timeout to spare if all goes well.
-    /// Four slow writes in a row have to fit into that. Below ten seconds, the election of a new leader would be an
-    /// outage.
-    static func recommended(worstWrite: Duration) -> Duration {
-        max(.seconds(10), .seconds(min(600, (worstWrite * 48).components.seconds + 1)))
-    }
 }
 
 extension NodePath {
     fileprivate static let doctor = NodePath.root.appending(unchecked: "zklock-doctor")
-}
-
-/// Prints what was found, as it comes.
-struct Findings {
-    private(set) var areGood = true
-
-    func good(_ text: String) { tell("ok   ", text) }
-
-    func odd(_ text: String, _ advice: String) { tell("hmm  ", text, advice) }
-
-    mutating func bad(_ text: String, _ advice: String) {
-        areGood = false
-        tell("BAD  ", text, advice)
-    }
-
-    private func tell(_ mark: String, _ text: String, _ advice: String? = nil) {
-        Zklock.show(mark + text.plain + "\n" + (advice.map { "     → \($0)\n" } ?? ""))
-    }
 }

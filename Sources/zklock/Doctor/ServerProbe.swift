@@ -1,7 +1,6 @@
-import Glibc
 import ZooKeeper
 
-/// Asks one server by its four-letter commands, over a connection of its own.
+/// Queries one server directly, over connections of its own.
 struct ServerProbe: Sendable {
     let host: String
     let port: String
@@ -22,51 +21,54 @@ struct ServerProbe: Sendable {
     ///
     /// - Returns: The answer; `nil` if there is none in time. A server that does not allow the command says so in its
     ///   answer (`4lw.commands.whitelist`).
-    func ask(_ word: String, timeout: Duration = .seconds(3)) async -> String? {
-        let answer = Promise<String?>()
-        // Resolving a name and connecting block the thread.
-        DetachedThread.start("zk-probe") { answer.resolve(exchange(word, until: .now + timeout)) }
-        return await answer.value()
-    }
-
-    private func exchange(_ word: String, until deadline: ContinuousClock.Instant) -> String? {
-        var hints = addrinfo()
-        hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-        var addresses: UnsafeMutablePointer<addrinfo>?
-        guard getaddrinfo(host, port, &hints, &addresses) == 0 else { return nil }
-        defer { freeaddrinfo(addresses) }
-        var address = addresses
-        while let current = address?.pointee {
-            if let answer = exchange(word, with: current, until: deadline) { return answer }
-            address = current.ai_next
+    func ask(_ word: String) async -> String? {
+        await exchange { connection in
+            guard connection.send(Array(word.utf8)) else { return nil }
+            return connection.receive(upTo: 1 << 20).map { String(decoding: $0, as: UTF8.self) }
         }
-        return nil
     }
 
-    private func exchange(_ word: String, with address: addrinfo, until deadline: ContinuousClock.Instant) -> String? {
-        let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
-        let descriptor = socket(address.ai_family, kind, 0)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        guard connect(descriptor, address.ai_addr, address.ai_addrlen) == 0 || errno == EINPROGRESS,
-            wait(descriptor, Int16(POLLOUT), deadline),
-            send(descriptor, word, word.utf8.count, Int32(MSG_NOSIGNAL)) == word.utf8.count
+    /// Determines the range of session timeouts that the server grants, by opening and closing two sessions. This does
+    /// not use the client, which accepts only timeouts from 1 s to 10 min.
+    ///
+    /// - Returns: `nil` if the server does not grant a session in time.
+    func sessionTimeouts() async -> ClosedRange<Duration>? {
+        guard let shortest = await negotiate(milliseconds: 1), let longest = await negotiate(milliseconds: .max),
+            shortest <= longest
         else { return nil }
-        var answer: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 16_384)
-        while wait(descriptor, Int16(POLLIN), deadline) {
-            let count = recv(descriptor, &buffer, buffer.count, 0)
-            if count == 0 { return String(decoding: answer, as: UTF8.self) }
-            guard count > 0 else { return nil }
-            answer += buffer[..<count]
-        }
-        return nil
+        return shortest...longest
     }
 
-    private func wait(_ descriptor: Int32, _ events: Int16, _ deadline: ContinuousClock.Instant) -> Bool {
-        let left = (deadline - .now).nanoseconds / 1_000_000
-        var entry = pollfd(fd: descriptor, events: events, revents: 0)
-        return left > 0 && poll(&entry, 1, Int32(clamping: left)) > 0
+    private func negotiate(milliseconds: Int32) async -> Duration? {
+        await exchange { connection in
+            // ConnectRequest: protocol version, last zxid (two words), timeout, session ID (two words), and a password
+            // of 16 bytes.
+            guard connection.send(Self.packet([0, 0, 0, milliseconds, 0, 0, 16, 0, 0, 0, 0])),
+                // ConnectResponse: length, protocol version, timeout, and more that is not needed.
+                let response = connection.receive(upTo: 12), response.count == 12
+            else { return nil }
+            let words = stride(from: 0, to: 12, by: 4).map { start in
+                response[start..<start + 4].reduce(Int32(0)) { $0 << 8 | Int32($1) }
+            }
+            guard (16...1024).contains(words[0]), words[1] == 0, words[2] > 0 else { return nil }
+            // Request 1 closes the session (operation -11). The server then closes the connection.
+            if connection.send(Self.packet([1, -11])) { _ = connection.receive(upTo: 4096) }
+            return .milliseconds(words[2])
+        }
+    }
+
+    /// Encodes big-endian words, preceded by their length in bytes.
+    private static func packet(_ words: [Int32]) -> [UInt8] {
+        ([Int32(words.count * 4)] + words).flatMap { word in withUnsafeBytes(of: word.bigEndian) { Array($0) } }
+    }
+
+    private func exchange<Value: Sendable>(_ body: @escaping @Sendable (ProbeConnection) -> Value?) async -> Value? {
+        let answer = Promise<Value?>()
+        // Resolving a name and connecting block the thread.
+        DetachedThread.start("zk-probe") {
+            answer.resolve(ProbeConnection.with(host: host, port: port, until: .now + .seconds(3), body))
+        }
+        return await answer.value()
     }
 }
 

@@ -113,7 +113,8 @@ extension LockedRun {
             // A SIGINT that zklock has sent did not come from the terminal, and the rest of the job goes on.
             let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
             let ending = RunEnding(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
-            let isInterrupted = interruption != nil || isInterruptedAtTerminal || ending == .interrupted(tellingJob: true)
+            let isInterrupted =
+                interruption != nil || isInterruptedAtTerminal || ending == .interrupted(tellingJob: true)
             // A command that was asked to give up the leadership, and did, stands for election again, as after a loss.
             guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
                 return stopped || isLastResort ? RunEnding(.lost) : keep(ending)

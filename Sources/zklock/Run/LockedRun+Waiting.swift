@@ -80,6 +80,7 @@ extension LockedRun {
         isConnected = true
         guardian.send(.ready)
         voice.detail("connected to \(client.connectedServer ?? "?"), session timeout \(client.sessionTimeout.brief)")
+        if let warning = plan.warning(granted: client.sessionTimeout) { voice.error(warning) }
     }
 
     /// Follows the queue for a person at a terminal. For a log, reads it once.

@@ -1,3 +1,4 @@
+import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
@@ -46,6 +47,19 @@ struct RunPlan: Sendable {
 
     /// Returns the message that the command cannot be run.
     func refusal(_ fault: ProgramFault) -> String { "cannot run \(program): \(fault.reason)" }
+
+    /// Returns a warning if the servers have raised the session timeout.
+    func warning(granted: Duration) -> String? {
+        let requested = configuration.sessionTimeout
+        // Timeouts are negotiated in whole milliseconds.
+        guard granted >= requested + .milliseconds(1) else { return nil }
+        let remedy =
+            ConnectionOptions.sessionTimeouts.contains(granted * 2)
+            ? "use --session-timeout \(TimeoutCheck.argument(granted * 2))" : "lower their tickTime"
+        return "the servers raised the session timeout from \(requested.brief) to \(granted.brief), probably their "
+            + "minimum of 2 ticks. With less than 4 ticks, two clients can hold \(path) at the same time: \(remedy), "
+            + "or check the tick with zklock doctor"
+    }
 
     /// Warns if the lock is meant to be private, but its path exists and gives rights to everybody.
     func warnIfPathIsOpen(_ client: ZooKeeperClient) async {

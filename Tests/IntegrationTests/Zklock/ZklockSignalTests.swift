@@ -31,18 +31,24 @@ import ZooKeeperLocks
         }
     }
 
-    /// zklock handles signals in order, so the exit status shows which one ended the wait.
-    @Test func waiterIgnoresWindowChangeAndLeavesTheQueueOnPowerFailure() async throws {
+    @Test func waiterIgnoresWindowChangeAndLeavesTheQueueOnAlarm() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
-                let ended = try await zklock.run(
-                    ["run", "/x", "--", "true"],
-                    onError: ["waiting for": { for signal in [SIGURG, SIGWINCH, SIGPWR] { kill($0, signal) } }])
-                #expect(ended.status == 128 + SIGPWR, "\(ended.error)")
-                #expect(try await client.children(lease.path) == [String(lease.node.name)])
-                await lease.release()
+                let run = ["run", "/x", "--", "true"]
+                let alarmed = try await zklock.run(run, onError: ["waiting for": { kill($0, SIGALRM) }])
+                #expect(alarmed.status == 128 + SIGALRM, "\(alarmed.error)")
+                try #require(try await client.children(lease.path) == [String(lease.node.name)])
+                let resized = try await zklock.run(
+                    run,
+                    onError: [
+                        "waiting for": { pid in
+                            for signal in [SIGURG, SIGWINCH] { kill(pid, signal) }
+                            await lease.release()
+                        }
+                    ])
+                #expect(resized.status == 0, "\(resized.error)")
             }
         }
     }

@@ -1,0 +1,113 @@
+import ToolArguments
+import ZooKeeper
+
+/// Checks session timeouts against the servers' tick. With fewer than four ticks, a lease can outlive its session.
+struct TimeoutCheck {
+    /// The servers that serve requests.
+    var servers: [ServerTiming]
+
+    /// The longest known tick.
+    private var tick: Duration? { servers.compactMap(\.tick).max() }
+    private var isTickKnown: Bool { !servers.isEmpty && servers.allSatisfy { $0.tick != nil } }
+
+    private static let allowConf = "allow the command conf (4lw.commands.whitelist=srvr,conf)"
+
+    /// The findings that do not depend on a session.
+    var findings: [Finding] {
+        var findings = servers.compactMap(Self.unusableLimits)
+        for server in servers where server.tick == nil {
+            let limits = server.timeouts.map { "; it grants \($0.lowerBound.brief) to \($0.upperBound.brief)" }
+            findings.append(
+                .odd("the tick of \(server.name) is unknown\(limits ?? "")", "\(Self.allowConf), and run doctor again"))
+        }
+        guard let tick else { return findings }
+        let isReported = servers.contains { $0.reportedTick == tick }
+        let text =
+            "the servers' tick is \(tick.brief)"
+            + (isReported ? "" : ", assuming that their limits for sessions are the default 2 and 20 ticks")
+        if servers.contains(where: { $0.tick != nil && $0.tick != tick }) {
+            findings.append(.odd(text, "some have a shorter one: set the same tickTime in all members"))
+        } else if tick * 4 > ConnectionOptions.usualSessionTimeout {
+            findings.append(
+                .odd(
+                    text,
+                    "the default session timeout of \(ConnectionOptions.usualSessionTimeout.brief) is less than 4 "
+                        + "ticks: set tickTime=2000 in all members, or use at least \(Self.argument(tick * 4)) "
+                        + "in every client"))
+        } else {
+            findings.append(.good(text))
+        }
+        return findings
+    }
+
+    private static func unusableLimits(of server: ServerTiming) -> Finding? {
+        guard let timeouts = server.timeouts else { return nil }
+        let supported = ConnectionOptions.sessionTimeouts
+        if timeouts.lowerBound > supported.upperBound {
+            return .bad(
+                "\(server.name) has a minimum session timeout of \(timeouts.lowerBound.brief), "
+                    + "but clients accept at most \(supported.upperBound.brief)",
+                "lower its minSessionTimeout, which is in milliseconds and defaults to twice its tickTime")
+        }
+        guard let tick = server.tick, timeouts.upperBound < tick * 4 else { return nil }
+        return .bad(
+            "\(server.name) has a maximum session timeout of \(timeouts.upperBound.brief), which is less than 4 ticks",
+            "raise its maxSessionTimeout to at least \(setting(tick * 4)), or lower its tickTime")
+    }
+
+    /// Checks the session timeout that the servers have granted.
+    ///
+    /// - Parameter worstWrite: The duration of the slowest write that was measured.
+    func finding(granted: Duration, requested: Duration, worstWrite: Duration) -> Finding {
+        let text = "session timeout \(granted.brief)" + (granted == requested ? "" : ", asked for \(requested.brief)")
+        let needed = Self.recommended(worstWrite: worstWrite)
+        let wanted = max(needed, (tick ?? .zero) * 4)
+        if let tick, granted < tick * 4 {
+            return .bad(
+                "\(text): less than 4 ticks of \(tick.brief), so two clients can hold a lock at the same time",
+                advice(toUse: wanted))
+        }
+        guard isTickKnown, let tick else {
+            let isAtMinimum = granted > requested || servers.contains { $0.timeouts?.lowerBound == granted }
+            return .odd(
+                "\(text): cannot be checked, because the tick is unknown"
+                    + (isAtMinimum ? "; this is the servers' minimum, which by default is an unsafe 2 ticks" : "")
+                    + (granted < needed ? "; it is too short for these round trips or a leader election" : ""),
+                "make sure that it is at least 4 times the servers' tickTime, or \(Self.allowConf)")
+        }
+        if granted < needed {
+            return .odd("\(text): too short for these round trips or a leader election", advice(toUse: wanted))
+        }
+        if granted < tick * 6, servers.contains(where: \.isObserver) {
+            return .odd(
+                "\(text): less than the 6 ticks that clients of an observer need if it uses observerMasterPort",
+                advice(toUse: tick * 6))
+        }
+        return .good("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
+    }
+
+    private func advice(toUse timeout: Duration) -> String {
+        let longest = ConnectionOptions.sessionTimeouts.upperBound
+        guard timeout <= longest else {
+            return "lower tickTime in all members: clients accept a session timeout of at most \(longest.brief)"
+        }
+        let use = "use --session-timeout \(Self.argument(timeout)) or more, and the same in applications"
+        guard servers.contains(where: { $0.timeouts.map { $0.upperBound < timeout } ?? false }) else { return use }
+        return "raise the servers' maxSessionTimeout to at least \(Self.setting(timeout)), then \(use)"
+    }
+
+    /// Formats a timeout for the command line, rounded up to whole seconds.
+    static func argument(_ timeout: Duration) -> String { "\((setting(timeout) + 999) / 1000)s" }
+
+    /// Returns a timeout in milliseconds, the unit of the servers' settings.
+    private static func setting(_ timeout: Duration) -> Int64 { timeout.nanoseconds / 1_000_000 }
+
+    /// Returns the session timeout that suits servers whose slowest write took `worstWrite`, regardless of their tick.
+    ///
+    /// A lease is renewed six times in a session timeout, and has a twelfth of the timeout to spare if all goes well.
+    /// Four slow writes in a row have to fit into that. Below ten seconds, the election of a new leader would be an
+    /// outage.
+    static func recommended(worstWrite: Duration) -> Duration {
+        max(.seconds(10), .seconds(min(600, (worstWrite * 48).components.seconds + 1)))
+    }
+}

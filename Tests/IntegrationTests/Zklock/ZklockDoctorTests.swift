@@ -1,0 +1,67 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+
+/// `zklock doctor`, and the warnings of other subcommands, on servers with unsuitable settings.
+@Suite(.weighty) struct ZklockDoctorTests {
+    /// Runs `zklock doctor` through a relay that rejects `conf`, as a stock server does. The server itself has to allow
+    /// that command, because the test kit uses it.
+    private func doctorWithoutConf(_ server: TestServer, _ options: String = "") async throws -> Zklock.Ended {
+        let relay = #"""
+            my $listener = IO::Socket::INET->new(LocalAddr => "127.0.0.1", Listen => 16) or die $!;
+            if (my $pid = fork // die $!) {
+                system @ARGV, "--servers", "127.0.0.1:" . $listener->sockport;
+                kill KILL => $pid;
+                exit $? >> 8;
+            }
+            while (my $client = $listener->accept) {
+                next if fork;
+                sysread $client, my $bytes, 65536;
+                if ($bytes eq "conf") { print $client "conf is not executed because it is not in the whitelist.\n"; exit }
+                my $server = IO::Socket::INET->new($ENV{ZKLOCK_SERVERS}) or die $!;
+                syswrite $server, $bytes;
+                while (my ($source) = IO::Select->new($client, $server)->can_read) {
+                    sysread $source, $bytes, 65536 or exit;
+                    syswrite $source == $client ? $server : $client, $bytes;
+                }
+            }
+            """#
+        return try await Shell.run(
+            "sh", "perl -MIO::Socket::INET -MIO::Select -e '\(relay)' \"$ZKLOCK\" doctor \(options)",
+            Zklock(.quiet(server.connectString)))
+    }
+
+    @Test func tickIsUnknownWithoutConfIfALimitIsConfigured() async throws {
+        let ended = try await doctorWithoutConf(SharedServer.server.value, "/doctor-without-conf")
+        #expect(ended.status == 0 && ended.output.contains("is unknown; it grants 1.0 s to 30.0 s"), "\(ended.output)")
+        #expect(ended.output.contains("hmm  session timeout 12.0 s: cannot be checked"), "\(ended.output)")
+    }
+
+    @Test func stockServerNeedsTwelveSeconds() async throws {
+        var configuration = TestServer.Configuration()
+        configuration.tickTime = .seconds(3)
+        try await TestServer.with(configuration) { server in
+            let zklock = try Zklock(.quiet(server.connectString))
+            let reported = try await zklock.run(["doctor", "--session-timeout", "10s"])
+            let inferred = try await doctorWithoutConf(server, "--session-timeout 10s")
+            #expect(inferred.output.contains("tick is 3.0 s, assuming"), "\(inferred.output) \(inferred.error)")
+            for ended in [reported, inferred] {
+                #expect(ended.status == 125, "\(ended.output)")
+                #expect(ended.output.contains("BAD  session timeout 10.0 s: less than 4 ticks"), "\(ended.output)")
+            }
+            // The sessions that probe the limits are closed.
+            #expect(try await server.fourLetterWord("mntr").contains("zk_global_sessions\t0\n"))
+            let usual = try await zklock.run(["doctor"])
+            #expect(usual.status == 0 && usual.output.contains("session timeout 12.0 s"), "\(usual.output)")
+
+            for subcommand in ["run", "elect"] {
+                let raised = try await zklock.run([subcommand, "--session-timeout", "5s", "/x", "--", "true"])
+                #expect(raised.error.contains("raised the session timeout from 5.0 s to 6.0 s"), "\(raised.error)")
+                #expect(raised.error.contains("--session-timeout 12s"), "\(raised.error)")
+            }
+            let quiet = try await zklock.run(["run", "-q", "--session-timeout", "5s", "/x", "--", "true"])
+            #expect(quiet.error == "")
+        }
+    }
+}
