@@ -131,7 +131,7 @@ final class QueueEntrance: Sendable {
         .session(
             ZooKeeperError(
                 .requestTimedOut, operation: "acquire", path: path,
-                detail: "no answer within \(client.configuration.requestTimeout)"))
+                detail: client.explaining("no answer within \(client.configuration.requestTimeout)")))
     }
 
     func check(_ timeout: Duration?) throws(LockError) {

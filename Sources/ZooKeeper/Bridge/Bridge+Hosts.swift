@@ -33,6 +33,7 @@ extension Bridge {
         let addresses = addresses.filter { !former.contains($0) } + addresses.filter { former.contains($0) }
         let list = Self.list(addresses, after: handle.hosts)
         handle.hosts = (addresses, list.count)
+        if handle.home == nil { inbox.failures.track(addresses) }
         handle.patience = Patience()
         let servers = list.joined(separator: ",")
         // The C client compares hosts without their ports, and may stay with a server that is not in the list.

@@ -53,6 +53,7 @@ extension Bridge {
         case .wait(let rest): return rest
         case .leaveIt: return nil
         case .giveUp:
+            inbox.failures.expectTimeout()
             // The C client takes this for a lost connection.
             shutdown(handle.socket, Int32(SHUT_RDWR))
             return nil
@@ -113,7 +114,9 @@ extension Bridge {
     private func leaveServer(_ pointer: OpaquePointer, _ handle: inout Handle) {
         // All handles of the process write this text to the same place. If it is that of another one, the C client may
         // try the same server again.
-        let silent = c.zoo_get_current_server(pointer).map { Self.address(String(cString: $0)) }
+        let server = c.zoo_get_current_server(pointer).map { String(cString: $0) }
+        if let server { inbox.failures.record(ETIMEDOUT, at: server) }
+        let silent = server.map(Self.address)
         let (addresses, patience) = (handle.hosts.addresses, handle.patience)
         // The C client begins with the first address of a new list.
         connect(to: addresses.filter { $0 != silent } + addresses.filter { $0 == silent }, &handle)

@@ -20,10 +20,7 @@ extension Bridge {
             return (status, handle.socket)
         }
         if socket >= 0 { Outbox.send(socket) }
-        guard status != 0 else { return nil }
-        var refusal = Refusal(status: status)
-        refusal.mayBeExecuted = false
-        return refusal
+        return status == 0 ? nil : Refusal(submitStatus: status)
     }
 
     /// Sends the requests that had to wait for the answers to others; see ``SendOrder``. Call this within

@@ -63,6 +63,7 @@ final class Bridge: Transport {
         self.endpoint = endpoint
         client = try CClient.opened()
         inbox = Inbox(client: client, chroot: endpoint.chroot, log: log)
+        inbox.failures.track(endpoint.hosts)
         LogRouter.shared.add(log)
     }
 

@@ -1,4 +1,5 @@
 internal import CZooKeeper
+import Glibc
 import Locking
 
 /// The functions that the C client calls. They copy its data into the inbox of the bridge.
@@ -91,13 +92,17 @@ enum Callbacks {
 
     /// Receives a line of the C client's log.
     static let log: log_callback_fn = { line in
+        // The C client logs a failed system call before its caller reads `errno`.
+        let number = errno
+        defer { errno = number }
         guard let line, let inbox = Inbox.current else { return }
         let text = String(cString: line)
+        inbox.failures.read(text)
         if inbox.client.isThreaded { inbox.overheard(text) }
         // This attempt was meant to fail.
         if text.contains(Bridge.nowhere) { return }
-        // If other code of the process has set the level, it may be more verbose than the logger wants.
-        if inbox.client.isShared, !inbox.log.wants(text) { return }
+        // The C client has one level for all handles, so it may be more verbose than this logger wants.
+        guard inbox.log.wants(text) else { return }
         LogRouter.shared.receive(text, for: inbox.log)
     }
 

@@ -45,6 +45,7 @@ final class Inbox: @unchecked Sendable {
     let client: CClient
     let chroot: Chroot
     let log: LogOutlet
+    let failures = ConnectionFailures()
     /// The memory that the C client writes the results of transactions to, by the key of the request.
     let transactions = Locked<[UInt64: TransactionBuffer]>([:])
     /// Opened by the answer to the very last request.
@@ -112,6 +113,7 @@ final class Inbox: @unchecked Sendable {
             content.pointee.server = server
             content.pointee.isResumed = content.pointee.hasConnected
             content.pointee.hasConnected = true
+            failures.connected()
             if client.isThreaded { isLosingConnection.withLock { $0 = false } }
         case .linkChanged: content.pointee.isConnected = false
         case .fired, .firedAt: break

@@ -1,16 +1,13 @@
 internal import CZooKeeper
 
 extension Refusal {
-    /// Translates a status of the C client.
+    /// Translates the status with which the C client completes a request.
     ///
-    /// Only a request that the server itself has refused is known not to be executed. Whatever ends a connection fails
+    /// Only a request that the server itself has rejected is known not to be executed. Whatever ends a connection fails
     /// everything that is pending on it, with a status that depends on how the connection ended.
     init(status: Int32) {
-        // The C header has no name for this status, which servers that enforce quotas send.
-        let quotaExceeded: Int32 = -125
-        // The C header has no name for this one either: the session has ended, and the server has forgotten it. The
-        // event that says so is on its way.
-        let unknownSession: Int32 = -12
+        // The C header has no names for these. The event that reports the end of an unknown session is on its way.
+        let (unknownSession, requestTimeout, quotaExceeded): (Int32, Int32, Int32) = (-12, -122, -125)
         let (code, mayBeExecuted): (ZooKeeperError.Code, Bool) =
             switch status {
             case ZNONODE.rawValue: (.noNode, false)
@@ -26,15 +23,28 @@ extension Refusal {
             case ZNOTREADONLY.rawValue: (.notReadOnly, false)
             case ZTHROTTLEDOP.rawValue: (.throttled, false)
             case quotaExceeded: (.quotaExceeded, false)
+            case ZSESSIONCLOSEDREQUIRESASLAUTH.rawValue: (.authenticationRequired, false)
             case ZAUTHFAILED.rawValue: (.authenticationFailed, true)
             case ZSESSIONEXPIRED.rawValue, unknownSession: (.sessionExpired, true)
             case ZINVALIDSTATE.rawValue: (.sessionExpired, true)
             case ZCLOSING.rawValue: (.closed, true)
+            case requestTimeout: (.requestTimedOut, true)
+            // No server sends these. The C client uses them when it closes a connection.
             case ZCONNECTIONLOSS.rawValue, ZOPERATIONTIMEOUT.rawValue, ZSYSTEMERROR.rawValue,
-                ZRUNTIMEINCONSISTENCY.rawValue, ZMARSHALLINGERROR.rawValue:
+                ZRUNTIMEINCONSISTENCY.rawValue:
                 (.connectionLost, true)
+            case ZDATAINCONSISTENCY.rawValue, ZMARSHALLINGERROR.rawValue, ZNEWCONFIGNOQUORUM.rawValue,
+                ZRECONFIGINPROGRESS.rawValue, ZSSLCONNECTIONERROR.rawValue:
+                (.server(status), false)
             default: (.server(status), status > ZAPIERROR.rawValue)
             }
         self.init(code: code, mayBeExecuted: mayBeExecuted)
+    }
+
+    /// Translates the status with which the C client declines to send a request.
+    init(submitStatus status: Int32) {
+        // Here this status means that the request could not be queued on the connection.
+        let code = status == ZMARSHALLINGERROR.rawValue ? .connectionLost : Refusal(status: status).code
+        self.init(code: code, mayBeExecuted: false)
     }
 }

@@ -90,7 +90,11 @@ final class TransactionBuffer: @unchecked Sendable {
             var refusal = Refusal(status: status)
             // If the server refused the transaction, operations before the one that failed have the status 0, and those
             // after it "runtime inconsistency".
-            if !refusal.mayBeExecuted { refusal.failedOperation = kinds.indices.first { results[$0].err == status } }
+            let failed = kinds.indices.first { results[$0].err == status }
+            if !refusal.mayBeExecuted { refusal.failedOperation = failed }
+            if status == ZSESSIONEXPIRED.rawValue, let failed, case .create(_, _, let mode, _) = kinds[failed] {
+                refusal.mayBeLocalSession = mode.isEphemeral
+            }
             return .failure(refusal)
         }
         return .success(

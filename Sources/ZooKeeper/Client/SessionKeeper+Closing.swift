@@ -6,9 +6,8 @@ extension SessionKeeper {
     func firstConnection() async throws(ZooKeeperError) {
         let timer = TimerThread.shared.schedule(at: .now + configuration.connectTimeout) { [weak self] in
             guard let self else { return }
-            let timedOut = ZooKeeperError(
-                .connectTimedOut, operation: "connect",
-                detail: ZooKeeperError.noAnswer(from: "\(servers)", within: "\(configuration.connectTimeout)"))
+            let detail = ZooKeeperError.noAnswer(from: "\(servers)", within: "\(configuration.connectTimeout)")
+            let timedOut = ZooKeeperError(.connectTimedOut, operation: "connect", detail: explaining(detail))
             failFirst(core.withLock(\.obstacle) ?? timedOut)
         }
         defer { TimerThread.shared.cancel(timer) }
@@ -56,7 +55,8 @@ extension SessionKeeper {
 extension ZooKeeperError {
     /// Returns the text for a connection that timed out, with what to check.
     package static func noAnswer(from servers: String, within time: String) -> String {
-        "no server of \(servers) answered within \(time): check that one is running there and part of a quorum, that "
-            + "it does not expect TLS, and that its limit of connections is not reached"
+        "no server of \(servers) answered within \(time): check that one is running there and part of a quorum (a "
+            + "read-only member rejects this client), that it does not expect TLS, and that its limit of connections is "
+            + "not reached"
     }
 }

@@ -31,19 +31,34 @@ extension SessionKeeper {
             // A session that was never proven has no znodes, since its credentials are sent before everything else.
             if hadAnswered { endAtServers(session) }
             broadcast.publish(.authenticationFailed)
-            refused(ZooKeeperError(code, operation: "connect"))
+            // A credential that only a call of `authenticate` has presented does not affect the next session.
+            let isNew = !hadAnswered && (code.requiresAuthentication || core.withLock { $0.offered.isEmpty })
+            refused(ZooKeeperError(code, operation: "connect", detail: code.advice), isNew: isNew)
+        case .invalidTimeout:
+            broadcast.publish(.connecting)
+            let detail =
+                "the servers raised the session timeout from \(configuration.sessionTimeout) to \(session.timeout), "
+                + "which exceeds the limit of an hour; \(ZooKeeperError.Code.sessionTimeoutRemedy)"
+            refused(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !hadAnswered)
         default:
             broadcast.publish(.connecting)
-            refused(
-                ZooKeeperError(
-                    code, operation: "connect",
-                    detail: "what answers at \(servers) does not speak ZooKeeper's protocol; is it the right port?"))
+            let detail = "what answers at \(servers) does not speak ZooKeeper's protocol; is it the right port?"
+            refused(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !hadAnswered)
         }
     }
 
     /// Reports why there is no usable session, and tries again at growing intervals.
-    private func refused(_ error: ZooKeeperError) {
+    ///
+    /// - Parameter isNew: whether the session was rejected from its start, so that the next one probably will be, too.
+    private func refused(_ error: ZooKeeperError, isNew: Bool) {
         logger.report(.warning, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
+        let waiting = core.withLock { core -> [Waiter] in
+            if isNew { core.rejection = error }
+            guard core.lastingRejection != nil else { return [] }
+            defer { core.waiting = [] }
+            return core.waiting
+        }
+        for (_, handler) in waiting { handler(.failure(error)) }
         failFirst(error)
         retry(after: pauseAfterRefusal())
     }
@@ -85,11 +100,12 @@ extension SessionKeeper {
     /// The session is kept. Its requests may have been executed all the same, and if the servers have the session, its
     /// ephemeral znodes would otherwise stay for a whole session timeout.
     func lostConnection(_ session: Session) {
-        let isFutile = core.withLock { core in
+        let count = core.withLock { core in
             core.lostConnections = session.wasAnswered ? 0 : core.lostConnections + 1
-            return core.lostConnections >= Self.patience
+            return core.lostConnections
         }
-        guard isFutile, let bridge = session.carrier.bridge else { return }
+        guard count >= Self.patience, let bridge = session.carrier.bridge else { return }
+        if count.isMultiple(of: Self.patience) { checkAuthentication(of: session, at: bridge.hosts) }
         bridge.sendAway()
         TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { bridge.callBack() }
     }

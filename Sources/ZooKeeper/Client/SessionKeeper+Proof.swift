@@ -56,6 +56,7 @@ extension SessionKeeper {
         adopt(session)
         core.withLock { core in
             core.answered = session
+            core.rejection = nil
             core.refusals = 0
             core.lostConnections = 0
         }

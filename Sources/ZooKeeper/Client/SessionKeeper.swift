@@ -22,8 +22,14 @@ final class SessionKeeper: Sendable {
         var opening: Promise<Session?>?
         /// Like `opening`, for a second handle that ends a session at the servers.
         var farewell: Promise<Session?>?
-        /// The reason why there is no first session yet, if it may pass by itself.
+        /// The credentials that calls of `authenticate` are trying to present; see ``offer(_:)``.
+        var offered: [Credential] = []
+        /// The reason why the latest session could not be opened; `nil` once one has been.
         var obstacle: ZooKeeperError?
+        /// The reason why the latest session was rejected before a server responded in it; `nil` after a response.
+        var rejection: ZooKeeperError?
+        /// Set while the client has no usable connection.
+        var outage: Outage?
         /// Whether a server has shown the root of the client in any session.
         var hasWorked = false
         /// Set while what is above the root is created anew.
@@ -84,9 +90,9 @@ final class SessionKeeper: Sendable {
         if let session = currentSession { return session }
         let next = Promise<Result<Session, ZooKeeperError>>()
         let place = whenSession { next.resolve($0) }
-        let timer = TimerThread.shared.schedule(at: deadline) {
-            next.resolve(
-                .failure(ZooKeeperError(.requestTimedOut, operation: operation, detail: "no session opened in time")))
+        let timer = TimerThread.shared.schedule(at: deadline) { [self] in
+            let detail = explaining("no session opened in time")
+            next.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: operation, detail: detail)))
         }
         defer {
             TimerThread.shared.cancel(timer)
@@ -104,7 +110,8 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    /// Calls `handler` with the current session, or with the next one as soon as it is open.
+    /// Calls `handler` with the current session, or with the next one as soon as it is open. While the servers reject
+    /// new sessions because of a setting, calls it with that error.
     ///
     /// - Returns: the place in the line of waiting requests, or `nil` if `handler` has been called.
     @discardableResult
@@ -112,6 +119,7 @@ final class SessionKeeper: Sendable {
         let (now, place) = core.withLock { core -> (Result<Session, ZooKeeperError>?, UInt64?) in
             if let session = core.session { return (.success(session), nil) }
             if broadcast.state == .closed { return (.failure(ZooKeeperError(.closed, operation: "connect")), nil) }
+            if let error = core.lastingRejection { return (.failure(error), nil) }
             core.places += 1
             core.waiting.append((core.places, handler))
             return (nil, core.places)
@@ -133,6 +141,7 @@ final class SessionKeeper: Sendable {
     /// its own.
     func open(retryAfter pause: Duration) {
         guard broadcast.state != .closed else { return }
+        beginOutage()
         let opening = Promise<Session?>()
         do throws(ZooKeeperError) {
             let servers = servers
@@ -145,13 +154,15 @@ final class SessionKeeper: Sendable {
             guard isWanted else { return carrier.close() }
             let session = try Session(
                 over: carrier, chroot: servers.chroot, timeout: configuration.sessionTimeout,
-                credentials: core.withLock { $0.credentials }, lease: configuration.leaseSettings, logger: logger,
+                credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
+                logger: logger,
                 metrics: metrics,
                 makeParentsOfRoot: { [weak self] in
                     guard let self else { return .rootIsGone }
                     return await makeParentsOfRoot(by: $0)
                 },
                 observer: { [weak self] session, event in self?.sessionChanged(session, event) })
+            core.withLock { $0.obstacle = nil }
             adopt(session)
             opening.resolve(session)
             catchUp(session, openedWith: servers)
@@ -159,7 +170,11 @@ final class SessionKeeper: Sendable {
         } catch {
             opening.resolve(nil)
             logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
-            if core.withLock({ $0.obstacle == nil }) { failFirst(error) }
+            let mayPass = core.withLock { core in
+                defer { core.obstacle = error }
+                return error.code == .hostNotFound && core.obstacle != nil
+            }
+            if !mayPass { failFirst(error) }
             retry(after: pause)
         }
     }
@@ -231,6 +246,7 @@ final class SessionKeeper: Sendable {
             hasAnswered ? advance(to: .connected, session) : probe(session, epoch: epoch)
         case .suspended:
             advance(to: .suspended, session)
+            beginOutage()
             lostConnection(session)
             lookAgain(session, epoch: session.epoch)
             doubt(session, epoch: session.epoch)
@@ -245,6 +261,8 @@ final class SessionKeeper: Sendable {
             // A session may report events before it is adopted.
             core.session === session || core.session == nil
         }
-        if counts { broadcast.publish(state) }
+        guard counts else { return }
+        if state == .connected { endOutage(session) }
+        broadcast.publish(state)
     }
 }

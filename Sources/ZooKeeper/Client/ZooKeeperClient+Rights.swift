@@ -35,8 +35,15 @@ extension ZooKeeperClient {
         if state != .closed, keeper.core.withLock({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
         if let flaw = request.flaw(prefixLength: keeper.prefixLength) { throw flaw }
-        try await perform(request.operation, request.path, mayRepeat: false) { session, deadline in
+        keeper.offer(credential)
+        defer { keeper.withdraw(credential) }
+        try await perform(request.operation, request.path, mayRepeat: false) {
+            session, deadline -> Result<Void, RequestFailure> in
             let result = await session.perform(request, deadline: deadline)
+            // The session was rejected before the credential arrived. The next one presents it first.
+            if case .failure(let failure) = result, failure.code.requiresAuthentication {
+                return .failure(RequestFailure(failure.code, wasNeverSent: true))
+            }
             return result.flatMap { _ in keeper.remember(credential, acceptedIn: session) }
         }
     }

@@ -13,6 +13,12 @@ extension ZooKeeperError {
             case server(Int32)
         }
         private let kind: Kind
+        /// Whether this is ``authenticationFailed`` because the servers require a credential that the client has not
+        /// presented. It selects the message and takes no part in comparisons.
+        package private(set) var requiresAuthentication = false
+
+        public static func == (left: Code, right: Code) -> Bool { left.kind == right.kind }
+        public func hash(into hasher: inout Hasher) { hasher.combine(kind) }
 
         // Answers of the server about the request.
         /// The znode does not exist or, when creating a znode, its parent does not exist.
@@ -27,8 +33,14 @@ extension ZooKeeperError {
         public static let noChildrenForEphemerals = Code(kind: .noChildrenForEphemerals)
         /// The ACL of the znode, or of its parent, does not allow this client to perform the operation.
         public static let notAuthorized = Code(kind: .notAuthorized)
-        /// The servers do not know the scheme of a credential, or refuse the credential.
+        /// The servers rejected a credential or its scheme, or they require a credential that the client has not
+        /// presented.
         public static let authenticationFailed = Code(kind: .authenticationFailed)
+        /// Equal to ``authenticationFailed``; see ``requiresAuthentication``.
+        static let authenticationRequired = Code(kind: .authenticationFailed, requiresAuthentication: true)
+        /// The servers use local sessions and do not upgrade them, so this client cannot create the ephemeral znodes
+        /// that every recipe needs. Equal to `server(-120)`.
+        public static let ephemeralOnLocalSession = Code.server(-120)
         /// The list of access rights is empty, or has an entry that the servers do not accept or that could never match
         /// anybody.
         public static let invalidACL = Code(kind: .invalidACL)
@@ -73,7 +85,8 @@ extension ZooKeeperError {
         public static let invalidConnectString = Code(kind: .invalidConnectString)
         /// The text is not a valid path.
         public static let invalidPath = Code(kind: .invalidPath)
-        /// A time or the clock drift in the configuration is out of range.
+        /// A time or the clock drift in the configuration is out of range, or the servers raised the session timeout to
+        /// more than an hour.
         public static let invalidTimeout = Code(kind: .invalidTimeout)
         /// The request is larger than what servers accept.
         public static let dataTooLarge = Code(kind: .dataTooLarge)
@@ -102,6 +115,9 @@ extension ZooKeeperError {
             (error as? ZooKeeperError)?.code == code
         }
 
+        /// The number of a code that was created by ``server(_:)``.
+        var serverNumber: Int32? { if case .server(let number) = kind { number } else { nil } }
+
         var isRetriable: Bool {
             switch kind {
             case .connectionLost, .requestTimedOut, .sessionExpired, .sessionMoved, .throttled, .connectTimedOut,
@@ -116,6 +132,7 @@ extension ZooKeeperError {
 extension ZooKeeperError.Code: CustomStringConvertible {
     public var description: String {
         switch kind {
+        case Self.ephemeralOnLocalSession.kind: "ephemeralOnLocalSession"
         case .server(let code): "server code \(code)"
         default: "\(kind)"
         }

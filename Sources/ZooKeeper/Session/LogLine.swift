@@ -8,22 +8,28 @@ struct LogLine {
     var metadata: Logger.Metadata
 
     private static let levels: [(mark: String, level: Logger.Level)] = [
-        // The C client recovers by itself from what it logs as an error, such as a refused connection.
         ("ZOO_ERROR@", .warning), ("ZOO_WARN@", .warning), ("ZOO_INFO@", .debug), ("ZOO_DEBUG@", .trace),
     ]
 
+    /// Errors and warnings that the C client writes in normal operation, such as during a reconnect. The client reports
+    /// the ones that matter in its own words.
+    private static let routine = [
+        "zk retcode=", "Delaying connection", "Exceeded deadline", "waiting for server's reply",
+        "Authentication scheme", "Can't make a pipe",
+    ]
+
     static func level(of text: String) -> Logger.Level {
-        levels.first { text.contains($0.mark) }?.level ?? .info
+        let level = levels.first { text.contains($0.mark) }?.level ?? .info
+        return level == .warning && routine.contains { text.contains($0) } ? .debug : level
     }
 
     init(_ text: String, suppressed: Int = 0) {
         metadata = [:]
-        level = .info
+        level = Self.level(of: text)
         message = text
-        for (mark, level) in Self.levels {
+        for (mark, _) in Self.levels {
             guard let found = text.firstRange(of: mark) else { continue }
             let parts = text[found.upperBound...].split(separator: ": ", maxSplits: 1)
-            self.level = level
             if parts.count == 2 {
                 metadata["zookeeper.c-function"] = "\(parts[0].prefix { $0 != "@" })"
                 message = String(parts[1])
@@ -66,6 +72,8 @@ struct LogThrottle {
 final class LogOutlet: Sendable {
     let logger: Logger
     private let throttle = Locked(LogThrottle())
+    /// The latest temporary rejection by a server, and when one was last logged.
+    private let busy = Locked<(code: ZooKeeperError.Code, seen: Uptime, logged: Uptime)?>(nil)
 
     init(_ logger: Logger) {
         self.logger = logger
@@ -74,4 +82,24 @@ final class LogOutlet: Sendable {
     func wants(_ line: String) -> Bool { LogLine.level(of: line) >= logger.logLevel }
     func admits() -> Bool { throttle.withLock { $0.admits(at: .now) } }
     func takeSuppressed() -> Int { throttle.withLock { $0.takeSuppressed() } }
+
+    /// Logs that a server rejects requests temporarily, at most once every ten seconds. Recipes retry such requests, so
+    /// their callers see only a delay or a timeout.
+    func serverIsBusy(_ code: ZooKeeperError.Code) {
+        let now = Uptime.now
+        let isDue = busy.withLock { busy in
+            let recent = busy.flatMap { now - $0.logged < LogThrottle.pause ? $0.logged : nil }
+            busy = (code, now, recent ?? now)
+            return recent == nil
+        }
+        guard isDue else { return }
+        logger.report(
+            .warning, "a server rejected a request temporarily",
+            metadata: ["zookeeper.error": "\(code): \(code.advice)"])
+    }
+
+    /// The code of a temporary rejection in the last two seconds, which is longer than any pause between retries.
+    var recentBusyCode: ZooKeeperError.Code? {
+        busy.withLock { $0.flatMap { .now - $0.seen < .seconds(2) ? $0.code : nil } }
+    }
 }

@@ -85,6 +85,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
         guard code == .notAuthorized, detail.isEmpty else { return self }
         var failure = self
         failure.detail = "the right '\(right)' is missing" + (path.map { " on \($0)" } ?? "")
+        failure.detail += "; \(ZooKeeperError.Code.permissionRemedy)"
         return failure
     }
 
@@ -98,11 +99,9 @@ package struct RequestFailure: Error, Hashable, Sendable {
             case "set": lacking("write", on: path).detail
             case "set ACL": lacking("admin", on: path).detail
             case "get ACL": lacking("read' or 'admin", on: path).detail
-            default: ""
+            default: code.advice
             }
-        case .invalidACL where operation == "create" || operation == "set ACL":
-            "the servers do not accept an entry of the list; the scheme 'auth' needs a client that has authenticated"
-        default: ""
+        default: code.advice
         }
     }
 }

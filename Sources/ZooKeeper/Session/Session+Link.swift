@@ -13,8 +13,7 @@ extension Session {
         case other(Int32)
     }
 
-    /// The longest session timeout that a server might agree to. A longer one means that the peer speaks another
-    /// protocol.
+    /// The longest negotiated session timeout that the client accepts.
     private static let longestTimeout = Duration.seconds(3600)
 
     /// Receives a change of the connection from the transport, in order with answers and watch events.
@@ -25,7 +24,8 @@ extension Session {
         }
         switch change {
         case .connected(let id, let timeout, let server):
-            guard timeout > .zero, timeout <= Self.longestTimeout else { return end(.notZooKeeper) }
+            guard timeout > .zero else { return end(.notZooKeeper) }
+            guard timeout <= Self.longestTimeout else { return rejectTimeout(timeout) }
             core.withLock { $0.handshakes += 1 }
             if let epoch = openLink(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
         case .disconnected:

@@ -216,7 +216,7 @@ extension Session {
         metrics?.answered(isWrite: details.isWrite, after: now - details.start)
         switch result {
         case .success(let reply): completion?(.success(reply))
-        case .failure(let refusal): completion?(.failure(details.failure(refusal)))
+        case .failure(let refusal): rejected(refusal, details, completion)
         }
         for answer in followers { answer(result.map { _ in }.mapError { RequestFailure($0.code) }) }
     }
@@ -225,7 +225,7 @@ extension Session {
 
     /// Sets the timer for the next deadline. Requests rarely reach their deadlines, and later requests nearly always
     /// have later ones. So one timer for the session, set when none is running, is enough.
-    private func armSweep(_ deadline: Uptime, _ core: inout Core) {
+    func armSweep(_ deadline: Uptime, _ core: inout Core) {
         if let sweep = core.sweep {
             guard deadline < sweep.due else { return }
             TimerThread.shared.cancel(sweep.id)
@@ -248,14 +248,14 @@ extension Session {
             return (overdue, followers)
         }
         disappoint(followers)
-        for entry in overdue {
-            entry.completion(.failure(entry.details.failure(Refusal(code: .requestTimedOut, mayBeExecuted: true))))
-        }
+        guard !overdue.isEmpty else { return }
+        let refusal = Refusal(code: .requestTimedOut, mayBeExecuted: true, detail: timeoutDetail)
+        for entry in overdue { entry.completion(.failure(entry.details.failure(refusal))) }
     }
 }
 
 extension RequestTable.Details {
-    fileprivate init(_ request: Request, deadline: Uptime, isSent: Bool) {
+    init(_ request: Request, deadline: Uptime, isSent: Bool) {
         self.init(deadline: deadline, isWrite: request.isWrite, isSent: isSent, watch: request.watch)
     }
 

@@ -45,6 +45,9 @@ package struct Refusal: Error, Hashable, Sendable {
     package var mayBeExecuted: Bool
     /// The index of the operation that made a transaction fail.
     package var failedOperation: Int?
+    /// Whether a transaction failed with `sessionExpired` at an operation that creates an ephemeral znode. Through a
+    /// follower, that is also the response to a live local session.
+    var mayBeLocalSession = false
     package var detail: String
 
     package init(

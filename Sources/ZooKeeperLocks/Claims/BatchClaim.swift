@@ -147,8 +147,8 @@ public struct BatchClaim: Sendable {
         let session = Promise<Result<Session, ZooKeeperError>>()
         client.whenSession { session.resolve($0) }
         let timer = TimerThread.shared.schedule(at: deadline) {
-            session.resolve(
-                .failure(ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: "no session in time")))
+            let detail = client.explaining("no session in time")
+            session.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)))
         }
         defer { TimerThread.shared.cancel(timer) }
         switch await session.valueUnlessCancelled() {

@@ -140,7 +140,7 @@ import ZooKeeperTestKit
         let line = LogLine(
             "2026-01-31 12:00:00,000:71(0x7f12):ZOO_ERROR@handle_socket_error_msg@2576: Socket [127.0.0.1:1] zk retcode=-4: refused"
         )
-        #expect(line.level == .warning)
+        #expect(line.level == .debug)
         #expect(line.metadata["zookeeper.c-function"] == "handle_socket_error_msg")
         #expect(line.message == "Socket [127.0.0.1:1] zk retcode=-4: refused")
     }

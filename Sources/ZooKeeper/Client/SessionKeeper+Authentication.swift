@@ -1,0 +1,59 @@
+import Locking
+
+/// Handles servers that reject every session because of their settings, such as required authentication.
+extension SessionKeeper {
+    /// Makes new sessions present `credential` while the servers require authentication, until ``withdraw(_:)``.
+    ///
+    /// Such servers reject a session at its first request, which is too early for a call of `authenticate`.
+    func offer(_ credential: Credential) {
+        core.withLock { $0.offered.append(credential) }
+    }
+
+    func withdraw(_ credential: Credential) {
+        core.withLock { core in
+            if let index = core.offered.firstIndex(of: credential) { core.offered.remove(at: index) }
+        }
+    }
+
+    /// Ends `session` if its connections keep breaking because the servers have begun to require authentication.
+    ///
+    /// After a reconnect, the first request restores the watches, and the C client discards the response to it. A
+    /// second session, which has no watches, receives the error.
+    func checkAuthentication(of session: Session, at hosts: [String]) {
+        DetachedThread.start("zk-scout") { [self] in
+            guard
+                let probe = try? Session(
+                    over: .bridge(bridge(hosts)), timeout: configuration.sessionTimeout,
+                    credentials: core.withLock { $0.credentials }, logger: logger,
+                    observer: { [weak session] probe, event in
+                        switch event {
+                        case .ended(let code) where code.requiresAuthentication: session?.end(code)
+                        case .suspended: probe.end(.closed)
+                        case .connected, .ended, .shuttingDown: break
+                        }
+                    })
+            else { return }
+            core.withLock { core in
+                core.ending.removeAll { $0.closed.current != nil }
+                core.ending.append(probe)
+            }
+            guard broadcast.state != .closed else { return probe.end(.closed) }
+            probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { _ in probe.end(.closed) }
+        }
+    }
+}
+
+extension SessionKeeper.Core {
+    /// The credentials for a new session.
+    var credentialsToPresent: [Credential] {
+        rejection?.code.requiresAuthentication == true ? credentials + offered : credentials
+    }
+
+    /// The error for callers that would wait for a session, if waiting is useless until a setting changes.
+    var lastingRejection: ZooKeeperError? {
+        guard let rejection else { return nil }
+        // Another address may belong to a real server.
+        if rejection.code == .notZooKeeper { return nil }
+        return rejection.code.requiresAuthentication && !offered.isEmpty ? nil : rejection
+    }
+}

@@ -1,0 +1,62 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+
+/// What the log and the errors say while the client has no connection.
+@Suite(.patient) struct OutageReportTests {
+    @Test func routineReconnectLogsNoWarning() async throws {
+        try await SharedServer.withRoot { configuration in
+            let lines = Recorder<String>()
+            try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
+                let bridge = try #require(client.keeper.currentSession?.carrier.bridge)
+                let states = client.states
+                bridge.sendAway()
+                _ = await first(of: states) { $0 == .suspended }
+                bridge.callBack()
+                _ = await first(of: states) { $0 == .connected }
+            }
+            await logIsWritten()
+            #expect(lines.all.contains { $0.hasPrefix("info lost the connection") }, "\(lines.all)")
+            #expect(lines.all.contains { $0.hasPrefix("info connected to a server") }, "\(lines.all)")
+            #expect(lines.all.allSatisfy { $0.hasPrefix("info") && !$0.contains("retcode") }, "\(lines.all)")
+        }
+    }
+
+    @Test(.allowsForLateness(of: .seconds(1))) func lastingOutageIsLoggedOnceAndNamedInErrors() async throws {
+        let lines = Recorder<String>()
+        var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1").logging(to: lines)
+        (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(3), .seconds(3))
+        let client = try ZooKeeperClient(configuration)
+        async let read = #expect(throws: ZooKeeperError.self) { try await client.get(.root) }
+        let connect = await #expect(throws: ZooKeeperError.self) { try await client.keeper.firstConnection() }
+        for error in [connect, await read] {
+            #expect(error?.detail.contains("127.0.0.1:1: Connection refused") == true, "\(error as Any)")
+        }
+        await client.close()
+        await logIsWritten()
+        #expect(lines.all.count == 1, "\(lines.all)")
+        #expect(lines.all.allSatisfy { $0.hasPrefix("warning cannot connect") && $0.contains("Connection refused") })
+    }
+
+    @Test func temporaryRejectionsAreLoggedOnceAndExplainTimeouts() async throws {
+        try await SharedServer.withRoot { configuration in
+            let lines = Recorder<String>()
+            try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
+                let session = try #require(client.keeper.currentSession)
+                let details = RequestTable.Details(.sync(.root), deadline: .now, isSent: true)
+                for _ in 0..<5 { session.rejected(Refusal(status: -127), details, nil) }
+                #expect(client.explaining("no response").contains("overloaded"))
+            }
+            await logIsWritten()
+            #expect(lines.all.count { $0.hasPrefix("warning") && $0.contains("overloaded") } == 1, "\(lines.all)")
+        }
+    }
+
+    private func logIsWritten() async {
+        let isWritten = Promise<Void>()
+        LogRouter.shared.write { isWritten.resolve(()) }
+        await isWritten.value()
+    }
+}
