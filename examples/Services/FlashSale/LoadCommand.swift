@@ -77,7 +77,7 @@ struct Verdict: Report.Event {
 
     init(_ figures: Store.Figures, pieces: Int, _ outcomes: [Crowd.Outcome: Int], seconds: Double) {
         sold = figures.paid
-        oversold = max(0, figures.paid + figures.reserved - pieces)
+        oversold = max(0, figures.paid + figures.reserved + figures.expired - pieces)
         soldOut = outcomes[.soldOut] ?? 0
         changedTheirMinds = outcomes[.changedItsMind] ?? 0
         unanswered = outcomes[.unanswered] ?? 0

@@ -40,7 +40,7 @@ func router(_ shop: Shop) -> Router<BasicRequestContext> {
             throw HTTPError(.notFound, message: "no such order")
         }
         // Too late for this order; a new one may have more luck.
-        return try Receipt(order).response(order.state == .lapsed || order.state == .reserved ? .gone : .ok)
+        return try Receipt(order).response(order.state == .lapsed ? .gone : .ok)
     }
     return router
 }

@@ -21,8 +21,12 @@ struct Store: Sendable {
 
     /// How the sale stands.
     struct Figures: Codable, Equatable, Sendable {
+        /// The pieces that can be bought, including those of expired reservations.
         var left: Int
+        /// The reservations that can still be paid.
         var reserved: Int
+        /// The expired reservations whose pieces return to the shelf when its next buyer arrives.
+        var expired: Int
         var paid: Int
         /// How often somebody was refused who had lost the lock without knowing.
         var refused: Int
@@ -74,17 +78,28 @@ struct Store: Sendable {
     }
 
     func order(_ key: String) async throws -> Order? {
-        try await database.read {
-            try Order.fetchOne($0, sql: "SELECT * FROM purchase WHERE key = ?", arguments: [key])
-        }
+        try await database.read { try Self.order(key, at: Date().timeIntervalSince1970, in: $0) }
+    }
+
+    /// Reports an expired reservation as lapsed, although its row changes only when the shelf's next buyer arrives.
+    private static func order(_ key: String, at now: Double, in database: Database) throws -> Order? {
+        guard var order = try Order.fetchOne(database, sql: "SELECT * FROM purchase WHERE key = ?", arguments: [key])
+        else { return nil }
+        if order.state == .reserved, order.payBy < now { order.state = .lapsed }
+        return order
     }
 
     func figures() async throws -> Figures {
         try await database.read { database in
             func count(_ sql: String) throws -> Int { try Int.fetchOne(database, sql: sql) ?? 0 }
+            let expired =
+                try Int.fetchOne(
+                    database, sql: "SELECT count(*) FROM purchase WHERE state = 'reserved' AND payBy < ?",
+                    arguments: [Date().timeIntervalSince1970]) ?? 0
             return Figures(
-                left: try count("SELECT sum(pieces) FROM shelf"),
-                reserved: try count("SELECT count(*) FROM purchase WHERE state = 'reserved'"),
+                left: try count("SELECT sum(pieces) FROM shelf") + expired,
+                reserved: try count("SELECT count(*) FROM purchase WHERE state = 'reserved'") - expired,
+                expired: expired,
                 paid: try count("SELECT count(*) FROM purchase WHERE state = 'paid'"),
                 refused: try count("SELECT count(*) FROM refusal"))
         }
@@ -141,10 +156,11 @@ struct Store: Sendable {
     /// - Returns: The order as it is then; `nil` if there is none.
     func pay(_ key: String) async throws -> Order? {
         try await database.write { database in
+            let now = Date().timeIntervalSince1970
             try database.execute(
                 sql: "UPDATE purchase SET state = 'paid' WHERE key = ? AND state = 'reserved' AND payBy >= ?",
-                arguments: [key, Date().timeIntervalSince1970])
-            return try Order.fetchOne(database, sql: "SELECT * FROM purchase WHERE key = ?", arguments: [key])
+                arguments: [key, now])
+            return try Self.order(key, at: now, in: database)
         }
     }
 

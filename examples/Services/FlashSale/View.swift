@@ -24,7 +24,7 @@ struct View: Codable, Equatable, Sendable {
     var pieces: Int
     var usesLock: Bool
     var instance: Int
-    var figures = Store.Figures(left: 0, reserved: 0, paid: 0, refused: 0)
+    var figures = Store.Figures(left: 0, reserved: 0, expired: 0, paid: 0, refused: 0)
     var shelves: [Shelf] = []
 
     /// How many of each queue are shown.

@@ -56,6 +56,19 @@ struct PageTests {
         _ = try await HTTPClient.shared.execute(request, timeout: .seconds(10))
     }
 
+    @Test func expiredReservationIsNoLongerShownAsReserved() async throws {
+        let arguments = ["--port", "0", "--instances", "1", "--pieces", "3", "--shelves", "1", "--reservation", "0.5"]
+        try await Example("flash-sale").serving(arguments) { pages in
+            try await Browser.showing(try #require(pages.first)) { browser in
+                _ = try await browser.evaluate("$('buyer').value = 'Ann'; $('buy').requestSubmit(); return ''")
+                try await browser.until(
+                    "return $('answer').textContent", is: "Your reservation has expired. Order again.")
+                try await browser.until(
+                    "return [$('left').textContent, $('reserved').textContent, $('pay').hidden].join()", is: "3,0,true")
+            }
+        }
+    }
+
     @Test func itComesBackWhenTheShopDoes() async throws {
         try await TestServer.with { server in
             let arguments = ["--servers", server.connectString, "--port", "18081", "--instances", "1"]
