@@ -130,6 +130,14 @@ import Testing
         #expect(try String(contentsOf: counter, encoding: .utf8) == "80")
     }
 
+    /// The tests in `lock_test.py` use a scripted service, so that they can choose the moment and the kind of a loss.
+    @Test func pythonClientStopsWorkWhenTheLockIsLost() async throws {
+        let result = try await Subprocess.run(
+            .name("python3"), arguments: ["-B", "\(Example.package)/Tests/lock_test.py"], output: .discarded,
+            error: .string(limit: 1_000_000))
+        #expect(result.terminationStatus == .exited(0), "\(result.standardError)")
+    }
+
     private static let schemathesis = URL(filePath: Example.package + "/../../.build/examples/venv/bin/schemathesis")
     private static let isInstalled = FileManager.default.isExecutableFile(atPath: schemathesis.path)
 
