@@ -15,6 +15,7 @@ extension Target.Dependency {
     static let httpClient = product(name: "AsyncHTTPClient", package: "async-http-client")
     static let httpTypes = product(name: "HTTPTypes", package: "swift-http-types")
     static let hummingbird = product(name: "Hummingbird", package: "hummingbird")
+    static let hummingbirdCore = product(name: "HummingbirdCore", package: "hummingbird")
     static let sqlite = product(name: "GRDB", package: "GRDB.swift")
     static let locks = product(name: "ZooKeeperLocks", package: "swift-zookeeper-locks")
     static let logging = product(name: "Logging", package: "swift-log")
@@ -29,13 +30,14 @@ extension Target.Dependency {
 
 extension Target {
     static func example(
-        _ name: String, in folder: String, _ others: [Dependency] = [], resources: [Resource]? = nil
+        _ name: String, in folder: String, _ others: [Dependency] = [], exclude: [String] = [],
+        resources: [Resource]? = nil
     ) -> Target {
         .executableTarget(
             name: name,
             dependencies: ["Stage", .argumentParser, .locks, .sqlite, .zookeeper] + others,
             path: folder,
-            exclude: ["README.md"],
+            exclude: ["README.md"] + exclude,
             resources: resources,
             swiftSettings: settings
         )
@@ -48,7 +50,7 @@ let package = Package(
         .package(name: "swift-zookeeper-locks", path: "../.."),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: []),
-        .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
+        .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
@@ -69,24 +71,29 @@ let package = Package(
         .example(
             "flash-sale", in: "FlashSale",
             [.httpClient, .hummingbird, .nioCore, .nioHTTP1, .serviceLifecycle, .unixSignals],
-            resources: [.embedInCode("page.html")]),
+            exclude: ["page.png"], resources: [.embedInCode("page.html")]),
         .example("herd", in: "Herd"),
         .example(
             "lock-service", in: "LockService",
-            [.httpClient, .httpTypes, .hummingbird, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .unixSignals],
-            resources: [.embedInCode("openapi.yaml")]),
+            [
+                .httpClient, .httpTypes, .hummingbird, .hummingbirdCore, .logging, .nioCore, .nioHTTP1,
+                .serviceLifecycle, .unixSignals,
+            ],
+            exclude: ["alerts.yaml", "lock.py"], resources: [.embedInCode("openapi.yaml")]),
         .example("nightly-report", in: "NightlyReport"),
         .example("payment", in: "Payment"),
         .example("row-workers", in: "RowWorkers"),
-        .example("soak", in: "Soak", [.faultKit, .logging, .testKit]),
+        .example("soak", in: "Soak", [.faultKit, .logging, .serviceLifecycle, .testKit, .unixSignals]),
         // They start the programs, so those have to be built, too.
         .testTarget(
             name: "ServicesTests",
             dependencies: [
-                "flash-sale", "herd", "lock-service", "nightly-report", "payment", "row-workers", "soak", .httpClient,
-                .locks, .nioCore, .nioHTTP1, .subprocess, .testKit, .zookeeper,
+                "flash-sale", "herd", "lock-service", "nightly-report", "payment", "row-workers", "soak", "Stage",
+                .faultKit, .httpClient, .locks, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .subprocess, .testKit,
+                .unixSignals, .zookeeper,
             ],
             path: "Tests",
+            exclude: ["lock_test.py", "requirements.txt"],
             swiftSettings: settings
         ),
     ]

@@ -12,20 +12,27 @@ struct Client {
     private struct Answer {
         var status: UInt
         var claim: ClaimAnswer?
+        /// When the request was sent. `certainFor` counts from here, because the response may have been delayed.
+        var sent: ContinuousClock.Instant
+
+        var certainUntil: ContinuousClock.Instant { sent + .seconds(claim?.certainFor ?? 0) }
     }
 
     func work(until end: ContinuousClock.Instant) async {
         while ContinuousClock.now < end, !Task.isCancelled {
             let lock = "lock-\(Int.random(in: 1...10))"
-            guard let claim = await claim(lock, until: end) else { continue }
-            await hold(lock, claim)
+            guard let (claim, certainUntil) = await claim(lock, until: end) else { continue }
+            await hold(lock, claim, certainUntil: certainUntil)
         }
     }
 
-    private func claim(_ lock: String, until end: ContinuousClock.Instant) async -> ClaimAnswer? {
+    private func claim(_ lock: String, until end: ContinuousClock.Instant) async -> (
+        ClaimAnswer, certainUntil: ContinuousClock.Instant
+    )? {
         let entered = await ask(
             .POST, "/\(lock)/claims?wait=5", body: #"{"owner": "client \#(number)", "lifetime": 10}"#)
-        guard var claim = entered?.claim, let secret = claim.secret else { return nil }
+        guard let entered, var claim = entered.claim, let secret = claim.secret else { return nil }
+        var certainUntil = entered.certainUntil
         while claim.state == .waiting {
             guard ContinuousClock.now < end else {
                 _ = await ask(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
@@ -33,26 +40,33 @@ struct Client {
             }
             let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)?wait=5", secret: secret)
             if answer?.status == 410 || answer?.status == 404 { return nil }
-            if let next = answer?.claim { claim = next }
+            if let answer, let next = answer.claim { (claim, certainUntil) = (next, answer.certainUntil) }
         }
         claim.secret = secret
-        return claim
+        // A long poll uses up the promised time when it is counted from the request, so the claim is renewed first.
+        if let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret) {
+            certainUntil = max(certainUntil, answer.certainUntil)
+        }
+        guard ContinuousClock.now < certainUntil else {
+            _ = await ask(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
+            return nil
+        }
+        return (claim, certainUntil)
     }
 
     /// Works for a moment, or for so long that the claim has to be renewed.
-    private func hold(_ lock: String, _ claim: ClaimAnswer) async {
+    private func hold(_ lock: String, _ claim: ClaimAnswer, certainUntil: ContinuousClock.Instant) async {
         guard let secret = claim.secret, let token = claim.token else { return }
-        var certainUntil = ContinuousClock.now + .seconds(claim.certainFor ?? 0)
+        var certainUntil = certainUntil
         judge.granted(lock, to: number, token: token, certainUntil: certainUntil)
         let done = ContinuousClock.now + (number % 10 == 0 ? .seconds(2) : .milliseconds(Int.random(in: 5...50)))
         var isLost = false
         while ContinuousClock.now < done, !isLost {
             try? await Task.sleep(for: min(done - .now, .milliseconds(300)))
             guard ContinuousClock.now < done else { break }
-            let asked = ContinuousClock.now
             let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret)
-            if let rest = answer?.claim?.certainFor {
-                certainUntil = asked + .seconds(rest)
+            if let answer, answer.claim?.certainFor != nil {
+                certainUntil = max(certainUntil, answer.certainUntil)
                 judge.renewed(lock, by: number, certainUntil: certainUntil)
             } else {
                 isLost = answer?.status == 410 || ContinuousClock.now >= certainUntil
@@ -65,6 +79,7 @@ struct Client {
     /// Asks any instance; `nil` if it does not answer.
     private func ask(_ method: HTTPMethod, _ path: String, secret: String? = nil, body: String? = nil) async -> Answer?
     {
+        let sent = ContinuousClock.now
         var request = HTTPClientRequest(url: (addresses.randomElement() ?? "") + "/v1/locks" + path)
         request.method = method
         if let secret { request.headers.add(name: "Claim-Secret", value: secret) }
@@ -76,6 +91,8 @@ struct Client {
             return nil
         }
         let claim = try? JSONDecoder().decode(ClaimAnswer.self, from: Data(bytes.readableBytesView))
-        return Answer(status: response.status.code, claim: claim)
+        // An instance that is shutting down rejects new claims immediately; do not retry in a tight loop.
+        if method == .POST, claim == nil { try? await Task.sleep(for: .milliseconds(100)) }
+        return Answer(status: response.status.code, claim: claim, sent: sent)
     }
 }

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Foundation
 import Glibc
-import Hummingbird
 import Logging
 import Stage
 import UnixSignals
@@ -10,41 +9,34 @@ import ZooKeeper
 /// What one instance is told.
 struct Settings: Assignment {
     var servers: String
-    var sessionTimeout = Duration.seconds(10)
+    var sessionTimeout = Place.defaultSessionTimeout
     var host: String
     var port: Int
     /// Where the other instances reach this one; `nil` for the host and the port.
     var advertised: String?
     var users: [String: String] = [:]
     var limits = ClaimDesk.Limits()
+    var logLevel = Logger.Level.info
 
-    /// Serves until SIGTERM, or Ctrl-C where that is meant for this process.
+    /// The configuration of the instance's ZooKeeper client.
+    var clientConfiguration: ZooKeeperClient.Configuration {
+        var configuration = ZooKeeperClient.Configuration(servers: servers)
+        configuration.sessionTimeout = sessionTimeout
+        // Clients are promised the whole lease and keep their own margin. With a margin here, a lease would be reported
+        // as lost, and its lock released, before the promised time.
+        configuration.stopMargin = .zero
+        configuration.logger = .ofErrors("lock-service")
+        return configuration
+    }
+
+    /// Serves until one of `signals` arrives.
     ///
     /// - Parameter onStart: Gets the port.
     func serve(signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
-        let name = String(UUID().uuidString.lowercased().prefix(8))
-        let logger = Logger.ofErrors("lock-service")
-        var configuration = ZooKeeperClient.Configuration(servers: servers)
-        configuration.sessionTimeout = sessionTimeout
-        configuration.logger = logger
-        let client = try ZooKeeperClient(configuration)
-        let (store, figures) = (LockStore(client: client), Figures())
-        let desk = ClaimDesk(instance: name, store: store, limits: limits, figures: figures)
-        let routes = Routes(
-            desk: desk, store: store, figures: figures, limits: limits,
-            forwarder: Forwarder(store: store, instance: name), users: users)
-        var application = Application(
-            router: routes.router(),
-            configuration: .init(address: .hostname(host, port: port), backlog: 1024),
-            onServerRunning: { channel in
-                let port = channel.localAddress?.port ?? port
-                Task { await store.announce(name, at: advertised ?? "http://\(host):\(port)") }
-                onStart(port)
-            },
-            logger: logger
-        )
-        application.addServices(client, desk)
-        try await application.runService(gracefulShutdownSignals: signals)
+        var logger = Logger.ofErrors("lock-service")
+        logger.logLevel = logLevel
+        try await Server(settings: self, client: try ZooKeeperClient(clientConfiguration), logger: logger)
+            .run(until: signals, onStart: onStart)
     }
 }
 
@@ -94,7 +86,10 @@ struct ServeCommand: AsyncParsableCommand, Sendable {
     func run() async throws {
         var settings = Settings(servers: servers, host: host, port: port, advertised: advertise)
         if let tokens { settings.users = try users(in: tokens) }
-        try await settings.serve(signals: [.sigterm, .sigint]) { print("serves port \($0)") }
+        try await settings.serve(signals: [.sigterm, .sigint]) { port in
+            // Unlike `print`, this is not buffered when standard output is a pipe or a file.
+            try? FileHandle.standardOutput.write(contentsOf: Data("serves port \(port)\n".utf8))
+        }
     }
 
     private func users(in file: String) throws -> [String: String] {

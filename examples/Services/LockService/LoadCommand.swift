@@ -1,11 +1,13 @@
 import ArgumentParser
+import Logging
 import Stage
 import Synchronization
 
-/// Has clients take locks while instances are killed, and looks whether two ever hold one.
+/// Runs clients while instances are restarted and killed, and checks that no lock ever has two holders.
 struct LoadCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
-        commandName: "load", abstract: "Have clients take locks while instances are killed, and count double holders.",
+        commandName: "load",
+        abstract: "Have clients take locks while instances are restarted and killed, and count double holders.",
         discussion: "Exit status: 0 if no lock had two holders; otherwise 1."
     )
 
@@ -15,7 +17,7 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
     @Option(help: "How many clients there are.")
     var clients = 50
 
-    @Option(help: "How many instances there are. One after the other is killed and begins anew.")
+    @Option(help: "How many instances there are. They are restarted in turn, alternately by SIGTERM and SIGKILL.")
     var instances = 3
 
     @Option(help: "How long the clients go on, in seconds.")
@@ -43,7 +45,7 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
         let verdict = try await untilInterrupted {
             try await Place.with(servers: servers) { place in
                 // With ports of their own, as those that begin anew are to have the same addresses.
-                try await Settings.run(instances, from: 18_090, at: place) { crew, addresses in
+                try await Settings.run(instances, from: 18_090, at: place, logLevel: .error) { crew, addresses in
                     let judge = Judge()
                     let end = ContinuousClock.now + .seconds(seconds)
                     await withTaskGroup(of: Void.self) { group in
@@ -52,15 +54,9 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
                                 await Client(number: number, addresses: addresses, judge: judge).work(until: end)
                             }
                         }
-                        group.addTask {
-                            var victim = 0
-                            while ContinuousClock.now + place.sessionTimeout * 2 < end {
-                                try? await Task.sleep(for: place.sessionTimeout * 2)
-                                report.tell(Killed(instance: victim + 1, grants: judge.verdict.grants))
-                                crew.restart(victim)
-                                victim = (victim + 1) % crew.count
-                            }
-                        }
+                        // Even a short run gets one restart of each kind.
+                        let interval = min(place.sessionTimeout * 2, .seconds(max(2, seconds / 3)))
+                        group.addTask { await disturb(crew, every: interval, until: end, judge, report) }
                     }
                     return judge.verdict
                 }
@@ -70,11 +66,36 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
         if !verdict.isGood { throw ExitCode(1) }
     }
 
+    /// Restarts one instance after the other until `end`, alternating graceful shutdowns with kills.
+    private func disturb(
+        _ crew: Crew, every interval: Duration, until end: ContinuousClock.Instant, _ judge: Judge, _ report: Report
+    ) async {
+        for round in 0... {
+            guard ContinuousClock.now + interval < end, (try? await Task.sleep(for: interval)) != nil else { return }
+            let victim = round % crew.count
+            // With an even number of instances, the order changes after each pass so that every instance gets both.
+            if (round + (crew.count.isMultiple(of: 2) ? round / crew.count : 0)).isMultiple(of: 2) {
+                report.tell(Restarted(instance: victim + 1, grants: judge.verdict.grants))
+                crew.terminateAndRestart(victim)
+            } else {
+                report.tell(Killed(instance: victim + 1, grants: judge.verdict.grants))
+                crew.restart(victim)
+            }
+        }
+    }
+
+    private struct Restarted: Report.Event {
+        var event = "restarted"
+        var instance: Int
+        var grants: Int
+        var description: String { "instance \(instance) is shut down gracefully after \(grants) grants, and restarts" }
+    }
+
     private struct Killed: Report.Event {
         var event = "killed"
         var instance: Int
         var grants: Int
-        var description: String { "instance \(instance) is killed after \(grants) grants, and begins anew" }
+        var description: String { "instance \(instance) is killed after \(grants) grants, and restarts" }
     }
 }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Logging
 import Stage
 
 @main
@@ -9,7 +10,7 @@ struct LockService: AsyncParsableCommand, Sendable {
         abstract: "Locks over HTTP, for programs without a ZooKeeper client.",
         discussion: """
             Without a subcommand it starts instances to play with, until Ctrl-C. `lock-service serve` is one instance, for \
-            servers of your own. `lock-service load` has clients take locks while instances are killed.
+            servers of your own. `lock-service load` has clients take locks while instances are restarted and killed.
             """,
         subcommands: [OpenCommand.self, ServeCommand.self, LoadCommand.self, InstanceCommand.self],
         defaultSubcommand: OpenCommand.self
@@ -70,13 +71,13 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
 extension Settings {
     /// Starts instances, each a process of its own, and runs `body` once all of them serve.
     static func run<R: Sendable>(
-        _ count: Int, from port: Int, at place: Place,
+        _ count: Int, from port: Int, at place: Place, logLevel: Logger.Level = .info,
         _ body: @escaping @Sendable (Crew, _ addresses: [String]) async throws -> R
     ) async throws -> R {
         let settings = (0..<count).map { index in
             Settings(
                 servers: place.servers, sessionTimeout: place.sessionTimeout, host: "127.0.0.1",
-                port: port == 0 ? 0 : port + index)
+                port: port == 0 ? 0 : port + index, logLevel: logLevel)
         }
         return try await Crew.with("instance", settings) { crew, ports in
             try await body(crew, try await crew.addresses(by: ports))

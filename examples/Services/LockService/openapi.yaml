@@ -5,7 +5,8 @@ info:
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: >
     A fair lock for programs without a ZooKeeper client. Claim a lock, ask for the claim until it is held, renew it by asking again, and
-    delete it when the work is done. Any instance answers for any claim.
+    delete it when the work is done. Any instance answers for any claim. An instance that shuts down keeps each lock until it is released or
+    its certainFor has passed, and responds to new and waiting claims with 410.
 servers:
   - url: /
 security:
@@ -55,6 +56,7 @@ paths:
       - name: claim
         in: path
         required: true
+        description: A claim on this lock. A claim on another lock gets 404.
         schema: {type: string, minLength: 1}
       - name: Claim-Secret
         in: header
@@ -93,7 +95,7 @@ paths:
   /health:
     get:
       operationId: health
-      summary: Whether this instance has a connection to ZooKeeper.
+      summary: Whether this instance has a connection to ZooKeeper and is not shutting down.
       security: [{}]
       responses:
         '200': {$ref: '#/components/responses/Health'}
@@ -116,11 +118,13 @@ components:
       name: lock
       in: path
       required: true
-      schema: {type: string, pattern: '^[A-Za-z0-9_-]{1,100}$'}
+      schema: {type: string, pattern: '^[A-Za-z0-9_.:@-]{1,100}$', not: {enum: ['.', '..']}}
     wait:
       name: wait
       in: query
-      description: How many seconds the answer may be held back until the place in the queue has changed.
+      description: >
+        How many seconds the response may be held back until the place in the queue has changed. A client that disconnects meanwhile is not
+        granted the lock, unless it sends another request for the claim before its turn.
       schema: {type: number, minimum: 0, maximum: 60}
   responses:
     Refused:
@@ -142,10 +146,13 @@ components:
           schema:
             type: object
             required: [connected]
-            properties: {connected: {type: boolean}}
+            properties:
+              connected: {type: boolean}
+              shuttingDown: {type: boolean, description: Present if the instance is shutting down.}
   schemas:
     Wish:
       type: object
+      description: Field names are accepted in any letter case.
       properties:
         owner: {type: [string, 'null'], maxLength: 200, description: Who others see in the queue.}
         lifetime:
@@ -165,7 +172,12 @@ components:
         renewWithin: {type: number, description: Seconds until the claim ends unless it is renewed.}
         certainFor:
           type: number
-          description: Seconds for which the lock is certainly held, even if the service vanishes. Stop when they are over.
+          description: >
+            Seconds for which the lock is certainly held, counted from when the request was sent, even if the service shuts down or crashes.
+            Stop the work before they have passed.
+        shuttingDown:
+          type: boolean
+          description: Present if the claim's instance is shutting down. Renewals no longer extend certainFor, and the claim ends after it.
     NewClaim:
       allOf:
         - {$ref: '#/components/schemas/Claim'}

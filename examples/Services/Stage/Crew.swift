@@ -16,6 +16,12 @@ public struct Crew: Sendable {
     /// Does the same, and starts it anew.
     public func restart(_ number: Int) { lines[number].send(.endAndBegin) }
 
+    /// Sends SIGTERM to the process, and starts it again after it has exited.
+    public func terminateAndRestart(_ number: Int) { lines[number].send(.terminateAndBegin) }
+
+    /// Sends SIGINT to the process, and starts it again after it has exited.
+    public func interruptAndRestart(_ number: Int) { lines[number].send(.interruptAndBegin) }
+
     /// Stops the process, which does not notice that time passes until ``wake(_:)``.
     public func stop(_ number: Int) { lines[number].send(.stop) }
 
@@ -23,13 +29,15 @@ public struct Crew: Sendable {
     public func wake(_ number: Int) { lines[number].send(.wake) }
 
     private enum Fate {
-        case stop, wake, end, endAndBegin
+        case stop, wake, end, endAndBegin, terminateAndBegin, interruptAndBegin
 
         var signal: Signal {
             switch self {
             case .stop: .suspend
             case .wake: .resume
             case .end, .endAndBegin: .kill
+            case .terminateAndBegin: .terminate
+            case .interruptAndBegin: .interrupt
             }
         }
     }
@@ -126,8 +134,13 @@ public struct Crew: Sendable {
                 group.addTask {
                     var last: Fate?
                     for await fate in fates {
-                        try execution.send(signal: fate.signal)
-                        last = fate
+                        do {
+                            try execution.send(signal: fate.signal)
+                        } catch  where last != nil {
+                            // The process has exited because of the earlier signal.
+                        }
+                        // A process may be stopped and continued while it shuts down.
+                        if fate != .stop, fate != .wake { last = fate }
                     }
                     return last
                 }
@@ -138,7 +151,7 @@ public struct Crew: Sendable {
         }
         switch result.closureResult {
         case .end?: return false
-        case .endAndBegin?: return true
+        case .endAndBegin?, .terminateAndBegin?, .interruptAndBegin?: return true
         case .stop?, .wake?, nil:
             guard Task.isCancelled else { throw Deserted(number: number, status: "\(result.terminationStatus)") }
             return false

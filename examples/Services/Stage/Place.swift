@@ -13,6 +13,10 @@ public struct Place: Codable, Sendable {
     /// How long after a crash the servers give a lock to the next one.
     public var sessionTimeout: Duration
 
+    /// The session timeout for servers whose tick is unknown. A session timeout must be at least four ticks, and a
+    /// server without a `tickTime` setting has ticks of 3 s.
+    public static let defaultSessionTimeout = Duration.seconds(12)
+
     /// Runs `body` with servers that are up and a directory for the database, and removes afterwards what was made for it.
     ///
     /// - Parameters:
@@ -27,7 +31,7 @@ public struct Place: Codable, Sendable {
         let file = database ?? directory.appending(path: "example.sqlite").path
         if let servers {
             return try await body(
-                Place(servers: servers, database: file, hasNewServers: false, sessionTimeout: .seconds(6)))
+                Place(servers: servers, database: file, hasNewServers: false, sessionTimeout: defaultSessionTimeout))
         }
         return try await TestServer.with { server in
             // Short, so that nobody waits long for the locks of a process that was killed.

@@ -64,5 +64,6 @@ import Testing
         #expect(load.status == .exited(0))
         #expect(load.number("doubleHolders") == 0)
         #expect(load.number("grants") ?? 0 > 50)
+        #expect(load.events.compactMap { $0["event"] as? String } == ["restarted", "killed", "verdict"])
     }
 }

@@ -16,21 +16,25 @@ struct ClaimAnswer: Codable, Sendable {
     var token: Int64?
     /// Seconds until the claim ends unless it is renewed.
     var renewWithin: Double
-    /// Seconds for which the lock is certainly held, even if this instance dies now. Each renewal extends it.
+    /// Seconds for which the lock is certainly held, even if this instance dies now. Each renewal extends it,
+    /// except during a shutdown.
     var certainFor: Double?
+    /// Present if the instance is shutting down, so that the claim ends after ``certainFor``.
+    var shuttingDown: Bool?
     /// Only in the answer to the request that made the claim.
     var secret: String?
 
     init(_ claim: Claim, withSecret: Bool = false) {
         self.claim = claim.id
-        renewWithin = max(0, (claim.due - .now) / .seconds(1))
+        renewWithin = max(.zero, claim.isShuttingDown ? claim.promisedTime : claim.due - .now) / .seconds(1)
+        if claim.isShuttingDown { shuttingDown = true }
         if withSecret { secret = claim.secret }
         state = .waiting
         if case .waiting(let ahead) = claim.state { self.ahead = ahead }
         if case .held(let lease) = claim.state {
             state = .held
             token = lease.fencingToken.rawValue
-            certainFor = min(renewWithin, max(0, (lease.validUntil - .now) / .seconds(1)))
+            certainFor = min(renewWithin, claim.promisedTime / .seconds(1))
         }
     }
 }
@@ -57,7 +61,12 @@ extension ClaimDesk.Refusal {
     /// The status and a sentence for the client.
     var httpError: HTTPError {
         switch self {
-        case .unknown: HTTPError(.notFound, message: "no such claim, or it ended more than five minutes ago")
+        case .unknown:
+            HTTPError(
+                .notFound,
+                message:
+                    "no such claim on this lock, or it ended more than five minutes ago: check the lock name in the URL"
+            )
         case .wrongSecret:
             HTTPError(.forbidden, message: "this claim has another secret: send the one that came with it")
         case .tooMany(let what):
@@ -74,6 +83,7 @@ extension Claim.End {
         case .notRenewed: "not renewed in time: somebody else may hold the lock"
         case .lost: "lost: the service had no ZooKeeper for too long, and somebody else may hold the lock"
         case .shutDown: "the instance that had it shuts down: claim the lock again"
+        case .disconnected: "the client disconnected while it waited for the lock: claim the lock again"
         case .refused: "ZooKeeper refused it: claim the lock again"
         }
     }

@@ -3,6 +3,7 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 import NIOHTTP1
+import ServiceLifecycle
 import ZooKeeper
 
 /// Passes requests on to the instance that has the claim, so that clients may ask any of them.
@@ -10,7 +11,8 @@ struct Forwarder: Sendable {
     var store: LockStore
     var instance: String
 
-    func forward(_ request: Request, to other: String) async throws -> Response {
+    /// Cancelling the task closes the connection to the other instance, which is how it learns of a client's disconnect.
+    func forward(_ request: Request, to other: String, isLongPoll: Bool) async throws -> Response {
         guard isName(other) else { throw ClaimDesk.Refusal.unknown }
         // Somebody who advertises this instance's address, or had it until a moment ago.
         guard request.headers[.forwardedBy] == nil else { throw unreachable }
@@ -21,7 +23,19 @@ struct Forwarder: Sendable {
                     "no such claim: if there was one, the instance that had it is gone, and others get the lock; claim it again"
             )
         }
-        var outgoing = HTTPClientRequest(url: address + request.uri.string)
+        let url = address + request.uri.string
+        guard isLongPoll else { return try await send(request, to: url) }
+        do {
+            return try await cancelWhenGracefulShutdown { try await send(request, to: url) }
+        } catch  where Task.isShuttingDownGracefully && !Task.isCancelled {
+            // A shutdown does not wait for long polls. Repeating the request without `wait` gives the client an ordinary
+            // response, and shows the other instance that the client has not disconnected.
+            return try await send(request, to: address + request.uri.path)
+        }
+    }
+
+    private func send(_ request: Request, to url: String) async throws -> Response {
+        var outgoing = HTTPClientRequest(url: url)
         outgoing.method = HTTPMethod(rawValue: request.method.rawValue)
         for name in [HTTPField.Name.authorization, .claimSecret, .contentType] {
             if let value = request.headers[name] { outgoing.headers.add(name: name.rawName, value: value) }
@@ -30,9 +44,12 @@ struct Forwarder: Sendable {
         do {
             let response = try await HTTPClient.patient.execute(outgoing, timeout: .seconds(70))
             let body = try await response.body.collect(upTo: 100_000)
+            var headers: HTTPFields = [.contentType: "application/json"]
+            for name in [HTTPField.Name.cacheControl, .retryAfter, .wwwAuthenticate] {
+                headers[name] = response.headers.first(name: name.rawName)
+            }
             return Response(
-                status: .init(code: Int(response.status.code)), headers: [.contentType: "application/json"],
-                body: .init(byteBuffer: body))
+                status: .init(code: Int(response.status.code)), headers: headers, body: .init(byteBuffer: body))
         } catch  where !(error is CancellationError) {
             throw unreachable
         }

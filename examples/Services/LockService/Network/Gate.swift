@@ -1,14 +1,20 @@
 import Foundation
 import HTTPTypes
 import Hummingbird
+import NIOCore
 
 /// What is known of a request besides its text.
 struct Context: RequestContext {
     var coreContext: CoreRequestContextStorage
     /// Who has sent it; everybody is the same one where no tokens are asked for.
     var user = "anybody"
+    /// The connection that the request arrived on.
+    let channel: any Channel
 
-    init(source: Source) { coreContext = .init(source: source) }
+    init(source: ApplicationRequestContextSource) {
+        coreContext = .init(source: source)
+        channel = source.channel
+    }
 
     /// Enough for each request that there is.
     var maxUploadSize: Int { 4096 }
@@ -18,13 +24,17 @@ struct Context: RequestContext {
     /// - Throws: `HTTPError` for one that cannot be the name of a znode.
     var lock: String {
         get throws {
-            let name = try parameters.require("lock")
+            // Many HTTP clients percent-encode ":" and "@".
+            let name = try parameters.require("lock").removingPercentEncoding ?? ""
             let isPlain = name.utf8.allSatisfy {
                 UInt8(ascii: "a")...UInt8(ascii: "z") ~= $0 || UInt8(ascii: "A")...UInt8(ascii: "Z") ~= $0
-                    || UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 || "-_".utf8.contains($0)
+                    || UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 || "-_.:@".utf8.contains($0)
             }
-            guard (1...100).contains(name.utf8.count), isPlain else {
-                throw HTTPError(.badRequest, message: "the name of a lock: 1 to 100 letters, digits, - and _")
+            guard (1...100).contains(name.utf8.count), isPlain, name != ".", name != ".." else {
+                throw HTTPError(
+                    .badRequest,
+                    message:
+                        "invalid lock name: use 1 to 100 ASCII letters, digits and - _ . : @, but not . or .. alone")
             }
             return name
         }

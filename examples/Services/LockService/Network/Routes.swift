@@ -19,11 +19,16 @@ struct Routes: Sendable {
         let router = Router(context: Context.self)
         router.get("/health") { _, _ in
             let isConnected = store.client.state == .connected
-            return try json(isConnected ? .ok : .serviceUnavailable, ["connected": isConnected])
+            guard await desk.isShuttingDown else {
+                return try json(isConnected ? .ok : .serviceUnavailable, ["connected": isConnected])
+            }
+            return try json(.serviceUnavailable, ["connected": isConnected, "shuttingDown": true])
         }
         router.get("/metrics") { _, _ in
             let (waiting, held) = await desk.counts
-            let text = figures.text(waiting: waiting, held: held, isConnected: store.client.state == .connected)
+            let text = figures.text(
+                waiting: waiting, held: held, longPolls: await desk.longPolls,
+                isConnected: store.client.state == .connected)
             return Response(
                 status: .ok, headers: [.contentType: "text/plain; version=0.0.4"],
                 body: .init(byteBuffer: ByteBuffer(string: text)))
@@ -41,13 +46,15 @@ struct Routes: Sendable {
         locks.post("/claims") { request, context in try await enter(request, context) }
         locks.get("/claims/:claim") { request, context in
             let wait = try seconds("wait", in: request, 0...limits.wait) ?? 0
-            return try await locally(request, context) { id, secret in
-                try json(.ok, ClaimAnswer(try await desk.claim(id, secret: secret, wait: .seconds(wait))))
+            return try await polling(for: wait, context) {
+                try await locally(request, context, wait: wait) { key in
+                    try json(.ok, ClaimAnswer(try await desk.claim(key, wait: .seconds(wait))))
+                }
             }
         }
         locks.delete("/claims/:claim") { request, context in
-            try await locally(request, context) { id, secret in
-                try await desk.release(id, secret: secret)
+            try await locally(request, context) { key in
+                try await desk.release(key)
                 return Response(status: .noContent)
             }
         }
@@ -70,17 +77,12 @@ struct Routes: Sendable {
         }
     }
 
-    private struct Wish: Decodable {
-        var owner: String?
-        var lifetime: Double?
-    }
-
     private func enter(_ request: Request, _ context: Context) async throws -> Response {
         let lock = try context.lock
         let wait = try seconds("wait", in: request, 0...limits.wait) ?? 0
-        let wish: Wish
+        let wish: ClaimRequest
         do {
-            wish = try await request.decode(as: Wish.self, context: context)
+            wish = try await request.decode(as: ClaimRequest.self, context: context)
         } catch is NIOTooManyBytesError {
             throw HTTPError(.contentTooLarge, message: "a body of up to \(context.maxUploadSize) bytes")
         }
@@ -94,19 +96,31 @@ struct Routes: Sendable {
         guard owner.count <= 200, owner.utf8.count <= 2000 else {
             throw HTTPError(.badRequest, message: "owner: up to 200 characters")
         }
-        return try await answering {
-            let entered = try await desk.enter(lock, owner: owner, user: context.user, lifetime: .seconds(lifetime))
-            // A free lock is there in a moment, which saves the client a request.
-            let claim = try await desk.claim(entered.id, secret: entered.secret, wait: .seconds(max(wait, 0.2)))
-            return try json(.created, ClaimAnswer(claim, withSecret: true))
+        return try await polling(for: wait, context) {
+            try await answering {
+                // A free lock is there in a moment, which saves the client a request.
+                let claim = try await desk.enter(
+                    lock, owner: owner, user: context.user, lifetime: .seconds(lifetime), wait: .seconds(max(wait, 0.2))
+                )
+                return try json(.created, ClaimAnswer(claim, withSecret: true))
+            }
         }
+    }
+
+    /// Runs `respond`, and cancels it if the client of a long poll disconnects. Other requests run to completion, because
+    /// some clients close their half of the connection as soon as they have sent a request.
+    private func polling(
+        for wait: Double, _ context: Context, _ respond: @escaping @Sendable () async throws -> Response
+    ) async throws -> Response {
+        guard wait > 0 else { return try await respond() }
+        return try await DisconnectDetector.cancelOnDisconnect(of: context.channel, respond)
     }
 
     /// Answers for a claim of this instance, and has others answer for theirs.
     private func locally(
-        _ request: Request, _ context: Context, _ answer: (_ id: String, _ secret: String) async throws -> Response
+        _ request: Request, _ context: Context, wait: Double = 0, _ answer: (Claim.Key) async throws -> Response
     ) async throws -> Response {
-        _ = try context.lock
+        let lock = try context.lock
         let id = try context.parameters.require("claim")
         guard let secret = request.headers[.claimSecret], !secret.isEmpty else {
             throw HTTPError(
@@ -114,8 +128,8 @@ struct Routes: Sendable {
         }
         let instance = id.prefix { $0 != "." }
         return try await answering {
-            if instance == desk.instance { return try await answer(id, secret) }
-            return try await forwarder.forward(request, to: String(instance))
+            if instance == desk.instance { return try await answer(Claim.Key(lock: lock, id: id, secret: secret)) }
+            return try await forwarder.forward(request, to: String(instance), isLongPoll: wait > 0)
         }
     }
 
@@ -130,7 +144,10 @@ struct Routes: Sendable {
     }
 
     private func seconds(_ name: String, in request: Request, _ range: ClosedRange<Double>) throws -> Double? {
-        guard let text = request.uri.queryParameters[name[...]] else { return nil }
+        let query = request.uri.queryParameters
+        guard let key = try spelling(of: name, among: query.map { String($0.key) }), let text = query[key[...]] else {
+            return nil
+        }
         guard let seconds = Double(text), range.contains(seconds) else {
             throw HTTPError(
                 .badRequest, message: "\(name): between \(range.lowerBound) and \(range.upperBound) seconds")

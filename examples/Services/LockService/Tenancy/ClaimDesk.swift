@@ -1,4 +1,5 @@
 import Foundation
+import Logging
 import ServiceLifecycle
 import ZooKeeperLocks
 
@@ -13,7 +14,7 @@ actor ClaimDesk: Service {
     }
 
     enum Refusal: Error {
-        /// There is no such claim, or it ended long ago.
+        /// The lock has no such claim, or the claim ended long ago.
         case unknown
         case wrongSecret
         case over(Claim.End)
@@ -24,65 +25,99 @@ actor ClaimDesk: Service {
     private let store: LockStore
     private let limits: Limits
     private let figures: Figures
+    private let logger: Logger
     private var claims: [String: Claim] = [:]
-    private var isShutDown = false
+    private(set) var isShuttingDown = false
 
     /// How long a claim that is over can be asked for its reason.
     private static let memory = Duration.seconds(300)
 
-    init(instance: String, store: LockStore, limits: Limits, figures: Figures) {
+    init(instance: String, store: LockStore, limits: Limits, figures: Figures, logger: Logger) {
         self.instance = instance
         self.store = store
         self.limits = limits
         self.figures = figures
+        self.logger = logger
     }
 
-    /// Ends all claims when the service is to shut down, so that others have the locks at once.
+    // MARK: Shutting down
+
+    /// Waits for a graceful shutdown or for cancellation, and then ends all claims without breaking a promise.
     func run() async throws {
         try? await gracefulShutdown()
-        isShutDown = true
-        for id in claims.keys { await end(id, .shutDown) }
+        // Holders rely on their promised time even if this task is cancelled, so the wait runs in its own task.
+        await Task { await drain() }.value
+    }
+
+    /// Ends waiting claims immediately, and each held claim when it is released or its promised time has passed. No
+    /// promise exceeds the session's lease, so this takes less than one session timeout.
+    private func drain() async {
+        isShuttingDown = true
+        let living = claims.values.filter(\.isAlive)
+        for claim in living { claims[claim.id]?.isShuttingDown = true }
+        let promised = living.map(\.promisedTime).filter { $0 > .zero }
+        if let longest = promised.max() {
+            logger.info(
+                "shutting down after each held lock is released or its promised time has passed",
+                metadata: ["locks": "\(promised.count)", "seconds": "\(Int((longest / .seconds(1)).rounded(.up)))"])
+        }
+        await withDiscardingTaskGroup { group in
+            for claim in living { group.addTask { await self.endAfterPromisedTime(claim.id) } }
+        }
+    }
+
+    private func endAfterPromisedTime(_ id: String) async {
+        while let claim = claims[id], claim.isAlive, claim.promisedTime > .zero {
+            await change(of: id, within: claim.promisedTime)
+        }
+        await end(id, .shutDown)
     }
 
     // MARK: What clients ask for
 
-    /// Enters the queue of a lock.
-    func enter(_ lock: String, owner: String, user: String, lifetime: Duration) throws(Refusal) -> Claim {
-        guard !isShutDown else { throw .over(.shutDown) }
+    /// Enters the queue of a lock, and returns the claim as soon as its place has changed, or after `wait`.
+    ///
+    /// Cancel the task if the client disconnects. That ends the claim, because the client never learns its secret.
+    func enter(
+        _ lock: String, owner: String, user: String, lifetime: Duration, wait: Duration
+    ) async throws(Refusal) -> Claim {
+        guard !isShuttingDown else { throw .over(.shutDown) }
         let living = claims.values.filter(\.isAlive)
         guard living.count < limits.claims else { throw .tooMany("\(living.count) claims at this instance") }
         let own = living.filter { $0.user == user }.count
         guard own < limits.claimsOfOneUser else { throw .tooMany("\(own) claims of \(user)") }
         var generator = SystemRandomNumberGenerator()
         let secret = (0..<4).map { _ in String(generator.next() as UInt64, radix: 36) }.joined()
-        let claim = Claim(
-            id: "\(instance).\(UUID().uuidString.lowercased())", lock: lock, user: user, secret: secret,
-            lifetime: lifetime,
-            due: .now + lifetime)
-        claims[claim.id] = claim
-        Task { await hold(claim.id, lock, owner: owner) }
-        Task { await watchOver(claim.id) }
-        return claim
+        let id = "\(instance).\(UUID().uuidString.lowercased())"
+        claims[id] = Claim(
+            id: id, lock: lock, owner: owner, user: user, secret: secret, lifetime: lifetime, due: .now + lifetime)
+        Task { await hold(id, lock, owner: owner) }
+        Task { await watchOver(id) }
+        let entered = try await claim(Claim.Key(lock: lock, id: id, secret: secret), wait: wait)
+        guard Task.isCancelled else { return entered }
+        await end(id, .disconnected)
+        throw .over(.disconnected)
     }
 
     /// Renews a claim and returns it; if it waits for its lock, as soon as its place has changed, or after `wait`.
-    func claim(_ id: String, secret: String, wait: Duration = .zero) async throws(Refusal) -> Claim {
-        var claim = try renew(id, secret)
-        if wait > .zero, case .waiting = claim.state {
-            let poll = UUID()
-            claims[id]?.polls[poll] = .now + wait
-            await change(of: id, within: wait)
-            claims[id]?.polls[poll] = nil
-            claim = try renew(id, secret)
-        }
-        return claim
+    ///
+    /// Cancel the task if the client disconnects. The claim then keeps its place, but it is not granted the lock unless
+    /// the client sends another request before its turn.
+    func claim(_ key: Claim.Key, wait: Duration) async throws(Refusal) -> Claim {
+        let claim = try renew(key)
+        guard wait > .zero, case .waiting = claim.state else { return claim }
+        let poll = UUID()
+        claims[key.id]?.polls[poll] = .now + wait
+        await change(of: key.id, within: wait)
+        claims[key.id]?.polls[poll] = nil
+        guard Task.isCancelled else { return try renew(key) }
+        await noteDisconnect(key.id)
+        return try living(key)
     }
 
     /// Gives a lock back, or the place in its queue. A client that is not sure may ask again.
-    func release(_ id: String, secret: String) async throws(Refusal) {
-        guard let claim = claims[id] else { throw .unknown }
-        guard claim.accepts(secret) else { throw .wrongSecret }
-        await end(id, .released)
+    func release(_ key: Claim.Key) async throws(Refusal) {
+        await end(try find(key).id, .released)
     }
 
     var counts: (waiting: Int, held: Int) {
@@ -95,13 +130,44 @@ actor ClaimDesk: Service {
         }
     }
 
-    private func renew(_ id: String, _ secret: String) throws(Refusal) -> Claim {
-        guard var claim = claims[id] else { throw .unknown }
-        guard claim.accepts(secret) else { throw .wrongSecret }
-        if case .over(let end) = claim.state { throw .over(end) }
-        claim.due = .now + claim.lifetime
-        claims[id] = claim
+    /// How many requests are waiting for a change of a claim.
+    var longPolls: Int { claims.values.reduce(0) { $0 + $1.polls.count } }
+
+    private func find(_ key: Claim.Key) throws(Refusal) -> Claim {
+        guard let claim = claims[key.id], claim.lock == key.lock else { throw .unknown }
+        guard claim.accepts(key.secret) else { throw .wrongSecret }
         return claim
+    }
+
+    private func living(_ key: Claim.Key) throws(Refusal) -> Claim {
+        let claim = try find(key)
+        if case .over(let end) = claim.state { throw .over(end) }
+        return claim
+    }
+
+    /// Extends the claim's lifetime and, if it holds the lock, its promised time. A shutdown extends neither.
+    private func renew(_ key: Claim.Key) throws(Refusal) -> Claim {
+        var claim = try living(key)
+        if isShuttingDown {
+            guard claim.promisedTime > .zero else { throw .over(.shutDown) }
+            return claim
+        }
+        claim.isDisconnected = false
+        claim.due = .now + claim.lifetime
+        if case .held(let lease) = claim.state {
+            let until = min(claim.due, lease.validUntil)
+            claim.promisedUntil = max(claim.promisedUntil ?? until, until)
+        }
+        claims[key.id] = claim
+        return claim
+    }
+
+    private func noteDisconnect(_ id: String) async {
+        guard let claim = claims[id], claim.polls.isEmpty, claim.promisedUntil == nil else { return }
+        // The lock was granted at the moment of the disconnect, and the client does not know.
+        if case .held = claim.state { return await end(id, .disconnected) }
+        claims[id]?.isDisconnected = true
+        claims[id]?.due = .now + claim.lifetime
     }
 
     // MARK: The life of a claim
@@ -116,12 +182,17 @@ actor ClaimDesk: Service {
         claims[id]?.wait = wait
         do {
             let lease = try await wait.value
+            if claims[id]?.isDisconnected == true { await end(id, .disconnected) }
             guard claims[id]?.isAlive == true else { return await lease.release() }
             set(id, .held(lease))
             figures.granted(after: .now - start)
-            for await case .lost in lease.events { await end(id, .lost) }
+            // The stream ends when the lease is released or lost.
+            for await _ in lease.events {}
+            try lease.checkHeld()
+        } catch LockError.lost(_, let reason, _) {
+            await end(id, .lost, cause: "\(reason)")
         } catch {
-            await end(id, .refused)
+            await end(id, .refused, cause: "\(error)")
         }
     }
 
@@ -136,10 +207,11 @@ actor ClaimDesk: Service {
         claims[id]?.watchers.values.forEach { $0.yield() }
     }
 
-    private func end(_ id: String, _ end: Claim.End) async {
+    private func end(_ id: String, _ end: Claim.End, cause: String? = nil) async {
         guard let claim = claims[id], claim.isAlive else { return }
         set(id, .over(end))
         figures.ended(end)
+        logger.report(end, of: claim, cause: cause)
         claim.wait?.cancel()
         if case .held(let lease) = claim.state { await lease.release() }
     }
@@ -153,7 +225,7 @@ actor ClaimDesk: Service {
                 try? await Task.sleep(until: min(due, .now + claim.lifetime))
                 continue
             }
-            await end(id, .notRenewed)
+            await end(id, isShuttingDown ? .shutDown : .notRenewed)
         }
         try? await Task.sleep(for: Self.memory)
         claims[id] = nil
@@ -167,13 +239,8 @@ actor ClaimDesk: Service {
             try? await Task.sleep(for: limit)
             continuation.finish()
         }
-        // A shutdown does not wait for those who wait.
-        await cancelWhenGracefulShutdown { for await _ in changes { break } }
+        for await _ in changes { break }
         timer.cancel()
         claims[id]?.watchers[watcher] = nil
     }
-}
-
-extension Claim {
-    var isAlive: Bool { if case .over = state { false } else { true } }
 }

@@ -21,7 +21,7 @@ final class Figures: Sendable {
 
     func ended(_ end: Claim.End) { counts.withLock { $0.ends[end, default: 0] += 1 } }
 
-    func text(waiting: Int, held: Int, isConnected: Bool) -> String {
+    func text(waiting: Int, held: Int, longPolls: Int, isConnected: Bool) -> String {
         let counts = counts.withLock { $0 }
         var lines = [
             "# HELP lock_service_connected Whether this instance has a connection to ZooKeeper.",
@@ -31,6 +31,9 @@ final class Figures: Sendable {
             "# TYPE lock_service_claims gauge",
             "lock_service_claims{state=\"waiting\"} \(waiting)",
             "lock_service_claims{state=\"held\"} \(held)",
+            "# HELP lock_service_long_polls The requests that are waiting for a change of one of this instance's claims.",
+            "# TYPE lock_service_long_polls gauge",
+            "lock_service_long_polls \(longPolls)",
             "# HELP lock_service_ended_total The claims that are over, by reason.",
             "# TYPE lock_service_ended_total counter",
         ]
