@@ -23,9 +23,12 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     case killWorker = "kill-worker"
     case stopWorker = "stop-worker"
 
+    case shutDownWorker = "shut-down-worker"
+    case cancelWorker = "cancel-worker"
+
     /// What a fault happens to.
     enum Group: CaseIterable {
-        case servers, connections, workers
+        case servers, connections, workers, shutdowns
     }
 
     var group: Group {
@@ -35,11 +38,12 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
             .servers
         case .closeConnections, .silence, .halfSilence, .lateness, .refusal: .connections
         case .killWorker, .stopWorker: .workers
+        case .shutDownWorker, .cancelWorker: .shutdowns
         }
     }
 
     /// Whether it goes on for a while, rather than happen at once.
-    var lasts: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) }
+    var lasts: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) && group != .shutdowns }
 
     var text: String {
         switch self {
@@ -61,6 +65,8 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .refusal: "a server's connections are closed, and new ones refused"
         case .killWorker: "a worker is killed, and another one begins"
         case .stopWorker: "a worker stands still"
+        case .shutDownWorker: "a worker shuts down gracefully, and another one starts"
+        case .cancelWorker: "a worker's service group is cancelled, and another worker starts"
         }
     }
 }

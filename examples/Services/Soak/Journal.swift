@@ -29,6 +29,9 @@ struct Journal: Sendable {
     /// Writes how long a thread waited for a processor between the end of a pause and the stop of a contender.
     func write(wait: Duration, of contender: String) { write("- waited \(wait.nanoseconds) \(contender)") }
 
+    /// Writes that the worker begins to shut down.
+    func write(shutdown: Shutdown.Kind) { write("- shutdown \(shutdown.rawValue)") }
+
     private func write(_ text: String) {
         let line = "\((ContinuousClock.now - start).nanoseconds) \(text)\n"
         _ = line.withCString { Foundation.write(descriptor, $0, strlen($0)) }
@@ -41,6 +44,7 @@ struct JournalLine {
         case happened(path: String, LockHistory.Kind)
         case paused(Duration)
         case waited(Duration, contender: String)
+        case shutdown(Shutdown.Kind)
     }
 
     var time: ContinuousClock.Instant
@@ -51,7 +55,10 @@ struct JournalLine {
         let fields = line.split(separator: " ")
         guard fields.count >= 4, let time = Int64(fields[0]) else { return nil }
         self.time = start + .nanoseconds(time)
-        if fields[1] == "-" {
+        if fields[1] == "-", fields[2] == "shutdown" {
+            guard let kind = Shutdown.Kind(rawValue: String(fields[3])) else { return nil }
+            content = .shutdown(kind)
+        } else if fields[1] == "-" {
             guard let length = Int64(fields[3]).map(Duration.nanoseconds) else { return nil }
             switch (fields[2], fields.count) {
             case ("paused", 4): content = .paused(length)

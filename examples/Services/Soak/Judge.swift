@@ -14,6 +14,10 @@ struct Judge {
     private var nodes: [LockHistory.Contender: NodePath] = [:]
     /// The znodes that the servers have deleted with their sessions.
     private var expired: Set<NodePath> = []
+    /// How many workers began a shutdown of each kind.
+    private(set) var shutdowns: [Shutdown.Kind: Int] = [:]
+    /// The holders that finished their work while their worker was shutting down.
+    private(set) var holdersInShutdown: [LockHistory.Contender: Shutdown.Kind] = [:]
     private let start: ContinuousClock.Instant
 
     init(start: ContinuousClock.Instant) { self.start = start }
@@ -43,8 +47,12 @@ struct Judge {
             guard case .paused(let length) = line.content else { continue }
             pauses[process, default: []].append((line.time - length)..<line.time)
         }
+        var shutdown: Shutdown.Kind?
         for line in lines {
             switch line.content {
+            case .shutdown(let kind):
+                shutdown = kind
+                shutdowns[kind, default: 0] += 1
             case .paused: break
             case .waited(let length, let contender): waits[contender] = length
             case .happened(let path, var kind):
@@ -55,6 +63,7 @@ struct Judge {
                     kind = .gaveUp(contender)
                 }
                 histories[path, default: LockHistory()].add(kind, at: line.time)
+                if case .bodyEnded(let contender) = kind { holdersInShutdown[contender] = shutdown }
                 switch kind {
                 case .asked(let contender), .granted(let contender, _, _): open[contender, default: []].insert(path)
                 case .bodyEnded(let contender), .gaveUp(let contender): open[contender]?.remove(path)
@@ -125,6 +134,14 @@ struct Judge {
         // Nobody stops the work on a single item in time; its write is refused.
         if path.hasPrefix(Paths.claims) { checker.rules.remove(.lateCancellation) }
         return checker.verdict(on: history)
+    }
+
+    /// The kind of shutdown in which a holder's lock was handed over too early; `nil` for other violations.
+    func shutdown(during violation: HistoryVerdict.Violation) -> Shutdown.Kind? {
+        switch violation {
+        case .overlap(let holder, _, _), .heldAfterDeletion(let holder, _): holdersInShutdown[holder]
+        default: nil
+        }
     }
 
     /// Whether a holder was stopped late because its whole process did not run.

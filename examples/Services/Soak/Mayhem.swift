@@ -36,13 +36,17 @@ struct Mayhem: Sendable {
     /// - Parameter pauses: The time between two faults, in milliseconds.
     private func run(_ faults: [Fault], pauses: ClosedRange<Int>, _ generator: SeededGenerator) async throws {
         var generator = generator
-        while let fault = faults.randomElement(using: &generator) {
+        var count = 0
+        while var fault = faults.randomElement(using: &generator) {
+            // The kinds of shutdown alternate, so that even a short run has both.
+            if fault.group == .shutdowns { fault = faults[count % faults.count] }
+            count += 1
             let pause = Duration.milliseconds(Int.random(in: pauses, using: &generator))
             // From what nobody notices to what no session survives.
             let random = Duration.milliseconds(Int.random(in: 100...10_000, using: &generator))
             let length = self.length.map { .seconds($0) } ?? random
             let target = Int(generator.next() % 1000)
-            guard .now + pause + length < end else { return }
+            guard .now + pause + (fault.group == .shutdowns ? .zero : length) < end else { return }
             try await Task.sleep(for: pause)
             report.tell(
                 Begun(
@@ -69,6 +73,8 @@ struct Mayhem: Sendable {
         switch fault.group {
         case .servers: try await harm(try await servers(for: fault, target), by: fault, for: length)
         case .connections: try await disturb(proxies[target % proxies.count], by: fault, for: length)
+        case .shutdowns where fault == .cancelWorker: crew.interruptAndRestart(target % crew.count)
+        case .shutdowns: crew.terminateAndRestart(target % crew.count)
         case .workers:
             let worker = target % crew.count
             if fault == .killWorker {

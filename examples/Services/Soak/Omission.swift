@@ -14,6 +14,8 @@ enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
     case order
     /// Readers take the lock beside a writer.
     case writers
+    /// A worker that shuts down closes its client immediately, while its holders are still working.
+    case shutdown
 
     /// Returns settings of a lock without this rule.
     var options: DistributedLock.Options {
@@ -30,7 +32,7 @@ enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
         #if DEBUG
             true
         #else
-            self == .tokens
+            self == .tokens || self == .shutdown
         #endif
     }
 }

@@ -10,12 +10,12 @@ final class Pauses: Sendable {
     private let journal: Journal
     private let lastPause = Mutex<(end: ContinuousClock.Instant, waits: Waits)?>(nil)
 
-    /// Starts a thread that looks out for pauses until the process ends.
+    /// Starts a thread that looks out for pauses for as long as this object exists.
     init(journal: Journal) {
         self.journal = journal
-        Thread.detachNewThread { [self] in
+        Thread.detachNewThread { [weak self] in
             var last = ContinuousClock.now
-            while true {
+            while let self {
                 Thread.sleep(forTimeInterval: 0.01)
                 let now = ContinuousClock.now
                 if now - last > .milliseconds(40) {

@@ -64,6 +64,9 @@ struct Run: Sendable {
         verdict.faults = record.faults
         var judge = Judge(start: start)
         try judge.read(directory, kills: record.kills)
+        verdict.gracefulShutdowns = judge.shutdowns[.graceful, default: 0]
+        verdict.cancelledShutdowns = judge.shutdowns[.cancelled, default: 0]
+        verdict.holdersInShutdown = judge.holdersInShutdown.count
         let left = try await nodesLeft(at: judge.paths.filter { !$0.hasPrefix(Paths.claims) } + [Paths.claimed])
         let lost = judge.add(try TransactionLog(of: ensemble.ensemble.members), record.clock, left)
         let writes = try ledger.writes()
@@ -87,6 +90,7 @@ struct Run: Sendable {
                 if let delay = judge.delayBesidePauses(violation, on: path) {
                     text += "; its process stood still for all but \(delay.seconds) s of that"
                 }
+                if let kind = judge.shutdown(during: violation) { text += ", during a \(kind.rawValue) shutdown" }
                 if isOurs { verdict.violations.append(text) } else { verdict.violationsOfServers.append(text) }
             }
         }

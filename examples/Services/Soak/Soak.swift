@@ -36,7 +36,7 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(help: "How long each fault lasts, in seconds. (default: between a tenth of a second and ten)")
     var length: Double?
 
-    @Option(help: "A rule to leave out, to see that this is noticed: tokens, order or writers.")
+    @Option(help: "A rule to leave out, to see that this is noticed: tokens, order, writers or shutdown.")
     var leaveOut: Omission?
 
     @Option(help: "A new directory for what is written down. (default: one that stays only after a violation)")

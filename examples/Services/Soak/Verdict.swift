@@ -10,6 +10,12 @@ struct Verdict: Report.Event {
     var servers: String
     var grants = 0
     var faults = 0
+    /// How many workers shut down gracefully.
+    var gracefulShutdowns = 0
+    /// How many workers had their service group cancelled.
+    var cancelledShutdowns = 0
+    /// How many holders finished their work while their worker was shutting down.
+    var holdersInShutdown = 0
     var violations: [String] = []
     /// Violations at paths where the servers have lost a transaction that they had confirmed.
     var violationsOfServers: [String] = []
@@ -35,7 +41,8 @@ struct Verdict: Report.Event {
         lines.append(
             "seed \(seed), \(minutes) min, ZooKeeper \(servers): \(violations.count) violations; \(grants) grants, "
                 + "\(faults) faults, longest gap \(longestGap) s, \(stoppedHolders) holders stopped in time\(margin ?? ""), "
-                + "\(refusedWrites) late writes refused")
+                + "\(refusedWrites) late writes refused, \(gracefulShutdowns) graceful and "
+                + "\(cancelledShutdowns) cancelled shutdowns with \(holdersInShutdown) holders")
         return lines.joined(separator: "\n")
     }
 }

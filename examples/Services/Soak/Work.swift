@@ -1,4 +1,5 @@
 import Foundation
+import ServiceLifecycle
 import Synchronization
 import ZooKeeper
 import ZooKeeperFaultKit
@@ -6,23 +7,24 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// What a worker does until the end: it contends for a lock of each kind, again and again.
-struct Work: Sendable {
+struct Work: Service {
     typealias Contender = LockHistory.Contender
 
     let client: ZooKeeperClient
     let ledger: Ledger
     let journal: Journal
     let pauses: Pauses
+    let shutdown: Shutdown
     let assignment: WorkerAssignment
 
     private static let attempts = Atomic(0)
 
-    func untilEnd() async {
+    func run() async {
         await withTaskGroup { group in
             for (name, job) in jobs {
                 group.addTask {
                     var random = SeededGenerator(seed: assignment.seed(of: name))
-                    while ContinuousClock.now < assignment.end {
+                    while ContinuousClock.now < assignment.end, !Task.isCancelled, !Task.isShuttingDownGracefully {
                         do {
                             try await job(&random)
                         } catch {
@@ -76,7 +78,11 @@ struct Work: Sendable {
         let watch = Task {
             for await event in lease.events { if case .lost = event { work.cancel() } }
         }
-        await work.value
+        await withTaskCancellationHandler {
+            await work.value
+        } onCancel: {
+            work.cancel()
+        }
         await lease.release()
         watch.cancel()
     }
@@ -187,14 +193,16 @@ struct Work: Sendable {
         _ paths: [String], _ contender: Contender, _ lease: Lease, isCounted: Bool = true, for length: Duration
     ) async {
         @Sendable func tell(_ kind: LockHistory.Kind) { for path in paths { journal.write(path, kind) } }
-        tell(.granted(contender, token: lease.fencingToken, validUntil: lease.validUntil))
+        let granted = lease.validUntil
+        tell(.granted(contender, token: lease.fencingToken, validUntil: granted))
         // Beside the work, which may have to wait for the database while the lease is renewed.
         let renewals = Task {
-            var until = lease.validUntil
+            var until = granted
             while !Task.isCancelled {
                 try await Task.sleep(for: .milliseconds(20))
-                guard lease.validUntil != until else { continue }
-                until = lease.validUntil
+                let promise = shutdown.promise(from: until, to: lease.validUntil)
+                guard promise != until else { continue }
+                until = promise
                 tell(.renewed(contender, validUntil: until))
             }
         }
@@ -204,6 +212,8 @@ struct Work: Sendable {
                 for path in paths { counters[path] = try? await ledger.begin(path, lease.fencingToken) }
             }
             try? await Task.sleep(for: length)
+            // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
+            if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
             // Without a look at the lease: what the database has to refuse is to come to the database.
             for (path, value) in counters { try? await ledger.end(path, lease.fencingToken, value: value + 1) }
             // This may wait for a thread, and a cancellation in that time has to be written down, too.
@@ -223,7 +233,7 @@ struct Work: Sendable {
 
     /// Mostly a few milliseconds, and sometimes so long that a fault has to come in between.
     private func holdLength(_ random: inout SeededGenerator) -> Duration {
-        .milliseconds(Int(random.next() % (random.next() % 20 == 0 ? 5000 : 20)))
+        assignment.holdLength ?? .milliseconds(Int(random.next() % (random.next() % 20 == 0 ? 5000 : 20)))
     }
 }
 
@@ -232,31 +242,5 @@ extension WorkerAssignment {
     fileprivate func seed(of job: String) -> UInt64 {
         // Not `hashValue`, which is another one in each process.
         job.utf8.reduce(seed &+ UInt64(number)) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
-    }
-}
-
-/// Where the workers meet.
-enum Paths {
-    static let lock = "/soak/lock"
-    static let turns = "/soak/turns"
-    static let readWrite = "/soak/read-write"
-    static let permits = "/soak/permits"
-    static let accounts = ["/soak/accounts/a", "/soak/accounts/b", "/soak/accounts/c"]
-    static let stripes = "/soak/stripes"
-    static let election = "/soak/election"
-    static let claims = "/soak/claims"
-    /// Where the recipe has its claims.
-    static let claimed = "/soak/claims/claims"
-    static let items = (1...20).map { "item-\($0)" }
-    static let results = "/soak/results"
-
-    /// How many permits there are at a path; see `HistoryChecker.permits`.
-    static func permits(of path: String) -> Int {
-        switch path {
-        case permits: 3
-        // More than there are readers.
-        case readWrite: 1000
-        default: 1
-        }
     }
 }

@@ -1,9 +1,8 @@
-import ArgumentParser
 import Foundation
 import Logging
+import ServiceLifecycle
 import Stage
 import ZooKeeper
-import ZooKeeperTestKit
 
 /// What one worker has to know.
 struct WorkerAssignment: Assignment {
@@ -17,39 +16,53 @@ struct WorkerAssignment: Assignment {
     var omission: Omission?
     /// The directory for journals.
     var directory: String
+    /// How long each lock is held; `nil` for a random time.
+    var holdLength: Duration?
+    /// How long a holder keeps working during a shutdown, even if it is cancelled.
+    var windDown = Duration.milliseconds(300)
 }
 
-/// A worker, as a process of its own: uses all recipes at once, and writes down what happens.
-struct WorkerCommand: AsyncParsableCommand, Sendable {
-    static let name = "worker"
-    static let configuration = CommandConfiguration(commandName: name, shouldDisplay: false)
+/// A service group of a client and the work that uses it, as an application would have.
+struct Worker: Sendable {
+    enum Outcome { case finished, shutDown }
 
-    @Argument(transform: WorkerAssignment.init(argument:))
-    var assignment: WorkerAssignment
+    private let work: Work
 
-    func run() async throws {
-        endWithParent()
-        let assignment = assignment
-        try await untilInterrupted {
-            let journal = try Journal(
-                file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)
-            let pauses = Pauses(journal: journal)
-            let ledger = try Ledger(assignment.place, assignment.omission)
-            try await ZooKeeperClient.with(configuration) { client in
-                await Work(client: client, ledger: ledger, journal: journal, pauses: pauses, assignment: assignment)
-                    .untilEnd()
-            }
-            // The locks are free, and the session has ended.
-            try tellParent(assignment.number)
-            try await untilCancelled()
-        }
+    init(_ assignment: WorkerAssignment, client: ZooKeeperClient) throws {
+        let journal = try Journal(
+            file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)
+        work = Work(
+            client: client, ledger: try Ledger(assignment.place, assignment.omission), journal: journal,
+            pauses: Pauses(journal: journal),
+            shutdown: Shutdown(journal: journal, sessionTimeout: assignment.place.sessionTimeout),
+            assignment: assignment)
     }
 
-    private var configuration: ZooKeeperClient.Configuration {
-        var configuration = assignment.place.configuration("soak")
-        // Servers that are gone and leases that are lost are what this is about.
-        configuration.logger.logLevel = .critical
-        configuration.connectTimeout = .seconds(60)
-        return configuration
+    /// Works until the assignment ends or a shutdown is requested. The client is closed when this returns.
+    func run(until requests: AsyncStream<Shutdown.Kind>) async throws -> Outcome {
+        // The client is last so that it shuts down first, while its locks are still held and waited for.
+        let services: [ServiceGroupConfiguration.ServiceConfiguration] = [
+            .init(service: work, successTerminationBehavior: .gracefullyShutdownGroup),
+            .init(service: work.client, successTerminationBehavior: .ignore),
+        ]
+        let group = ServiceGroup(configuration: .init(services: services, logger: .ofErrors("soak")))
+        let running = Task { try await group.run() }
+        let listening = Task {
+            for await kind in requests {
+                work.shutdown.begin(kind)
+                if work.assignment.omission == .shutdown { await work.client.close() }
+                switch kind {
+                case .graceful: await group.triggerGracefulShutdown()
+                case .cancelled: running.cancel()
+                }
+            }
+        }
+        let result = await running.result
+        listening.cancel()
+        await work.client.close()
+        // A group throws if it is shut down before it has started.
+        if work.shutdown.hasBegun { return .shutDown }
+        try result.get()
+        return .finished
     }
 }

@@ -8,6 +8,9 @@ extension ExampleTests {
         #expect(soak.status == .exited(0), "\(soak.verdict)")
         #expect(soak.number("grants") ?? 0 > 500)
         #expect(soak.number("faults") ?? 0 > 5)
+        #expect(soak.number("gracefulShutdowns") ?? 0 > 0)
+        #expect(soak.number("cancelledShutdowns") ?? 0 > 0)
+        #expect(soak.number("holdersInShutdown") ?? 0 > 0)
     }
 
     @Test(arguments: ["order", "writers"]) func aRuleThatIsLeftOutIsNoticed(rule: String) async throws {

@@ -1,0 +1,25 @@
+/// Where the workers meet.
+enum Paths {
+    static let lock = "/soak/lock"
+    static let turns = "/soak/turns"
+    static let readWrite = "/soak/read-write"
+    static let permits = "/soak/permits"
+    static let accounts = ["/soak/accounts/a", "/soak/accounts/b", "/soak/accounts/c"]
+    static let stripes = "/soak/stripes"
+    static let election = "/soak/election"
+    static let claims = "/soak/claims"
+    /// Where the recipe has its claims.
+    static let claimed = "/soak/claims/claims"
+    static let items = (1...20).map { "item-\($0)" }
+    static let results = "/soak/results"
+
+    /// How many permits there are at a path; see `HistoryChecker.permits`.
+    static func permits(of path: String) -> Int {
+        switch path {
+        case permits: 3
+        // More than there are readers.
+        case readWrite: 1000
+        default: 1
+        }
+    }
+}

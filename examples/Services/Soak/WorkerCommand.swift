@@ -1,0 +1,39 @@
+import ArgumentParser
+import Foundation
+import Logging
+import Stage
+import UnixSignals
+import ZooKeeper
+
+/// Runs a worker as a process of its own. SIGTERM shuts it down gracefully, and SIGINT cancels it.
+struct WorkerCommand: AsyncParsableCommand, Sendable {
+    static let name = "worker"
+    static let configuration = CommandConfiguration(commandName: name, shouldDisplay: false)
+
+    @Argument(transform: WorkerAssignment.init(argument:))
+    var assignment: WorkerAssignment
+
+    func run() async throws {
+        endWithParent()
+        let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
+        let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
+        let firstSignal = Task {
+            for await signal in signals {
+                continuation.yield(signal == .sigint ? .cancelled : .graceful)
+                return
+            }
+        }
+        let worker = try Worker(assignment, client: try ZooKeeperClient(configuration))
+        guard try await worker.run(until: requests) == .finished else { return }
+        // The locks are free, and the session has ended.
+        try tellParent(assignment.number)
+        await firstSignal.value
+    }
+
+    private var configuration: ZooKeeperClient.Configuration {
+        var configuration = assignment.place.configuration("soak")
+        // Servers that are gone and leases that are lost are what this is about.
+        configuration.logger.logLevel = .critical
+        return configuration
+    }
+}

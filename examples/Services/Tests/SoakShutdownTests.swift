@@ -1,0 +1,67 @@
+import Foundation
+import Logging
+import Stage
+import Testing
+import ZooKeeper
+import ZooKeeperFaultKit
+import ZooKeeperTestKit
+
+@testable import soak
+
+/// Shuts down one of two soak workers while it holds locks that the other one waits for.
+@Suite(.timeLimit(.minutes(2))) struct SoakShutdownTests {
+    @Test(arguments: Shutdown.Kind.allCases, [false, true])
+    func checkerReportsAnOverlapOnlyIfTheClientClosesEarly(kind: Shutdown.Kind, closesEarly: Bool) async throws {
+        try await Place.with(servers: MemoryEnsemble.configuration.servers) { place in
+            var place = place
+            place.sessionTimeout = .seconds(60)
+            let ensemble = MemoryEnsemble(tickTime: .seconds(3))
+            var configuration = place.configuration("soak")
+            configuration.logger.logLevel = .critical
+            try Ledger(place, nil).prepare()
+            let directory = URL(filePath: place.database).deletingLastPathComponent().path
+            let start = ContinuousClock.now
+
+            func startWorker(_ number: Int, windDown: Duration) async throws -> (Shutdown.Kind) async throws -> Void {
+                let assignment = WorkerAssignment(
+                    place: place, number: number, seed: 1, start: start, end: start + .seconds(100),
+                    omission: closesEarly ? .shutdown : nil, directory: directory, holdLength: .seconds(2),
+                    windDown: windDown)
+                let worker = try Worker(assignment, client: try await ensemble.connect(configuration))
+                let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
+                let running = Task { try await worker.run(until: requests) }
+                return { kind in
+                    continuation.yield(kind)
+                    let outcome = try await running.value
+                    #expect(outcome == .shutDown)
+                }
+            }
+            func until(worker: Int, writes text: String) async throws {
+                try await eventually("worker \(worker) writes '\(text)'") {
+                    try String(contentsOfFile: "\(directory)/\(worker)-\(getpid()).journal", encoding: .utf8)
+                        .contains(text)
+                }
+            }
+
+            let stopFirst = try await startWorker(1, windDown: .seconds(2))
+            try await until(worker: 1, writes: "\(Paths.turns) granted")
+            let stopSecond = try await startWorker(2, windDown: .zero)
+            try await until(worker: 2, writes: "\(Paths.turns) asked")
+            try await stopFirst(kind)
+            try await until(worker: 2, writes: "\(Paths.turns) granted")
+            try await stopSecond(.cancelled)
+
+            var judge = Judge(start: start)
+            try judge.read(directory, kills: [:])
+            let overlaps = judge.paths.flatMap { judge.verdict(on: $0)?.violations ?? [] }.filter {
+                $0.rule == .overlap
+            }
+            #expect(judge.holdersInShutdown.contains { $0.key.name.hasPrefix("1-") && $0.value == kind })
+            if closesEarly {
+                #expect(overlaps.contains { judge.shutdown(during: $0) == kind })
+            } else {
+                #expect(overlaps.isEmpty)
+            }
+        }
+    }
+}
