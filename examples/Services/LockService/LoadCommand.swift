@@ -128,7 +128,8 @@ final class Judge: Sendable {
     /// - Parameter wasLost: whether the client had to stop, rather than to be done.
     func left(_ lock: String, by client: Int, wasLost: Bool) {
         state.withLock { state in
-            if wasLost { state.verdict.lost += 1 }
+            // A promise stays in force after a loss, because the client might not have asked again in time.
+            guard !wasLost else { return state.verdict.lost += 1 }
             if state.holders[lock]?.client == client { state.holders[lock] = nil }
         }
     }
