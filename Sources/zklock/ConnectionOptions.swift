@@ -27,7 +27,7 @@ struct ConnectionOptions: ParsableArguments {
 
     /// The library's default: four ticks of a server without a `tickTime` setting.
     static let usualSessionTimeout = Duration.seconds(12)
-    /// The session timeouts that the client supports.
+    /// The session timeouts that the client can request.
     static let sessionTimeouts = Duration.seconds(1)...Duration.seconds(600)
 
     mutating func validate() throws {

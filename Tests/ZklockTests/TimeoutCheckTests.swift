@@ -47,6 +47,11 @@ import Testing
         #expect(verdict(30).hasPrefix("hmm"))
     }
 
+    @Test func timeoutRaisedBeyondTenMinutesGetsAHint() {
+        #expect(verdict(1800, server(tick: 2, 1800...1800)).contains("minSessionTimeout"))
+        #expect(findings(server(tick: 2, 1800...1800)).hasPrefix("ok"))
+    }
+
     @Test func observerGetsAHintBelowSixTicks() {
         var observer = server(tick: 3)
         observer.isObserver = true

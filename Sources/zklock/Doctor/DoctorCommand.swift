@@ -40,7 +40,7 @@ struct DoctorCommand: AsyncParsableCommand {
             await containers(client, &findings)
             await client.close()
         } catch let error as ZooKeeperError {
-            findings.bad("no connection: \(error)", "start the servers, or name others with --servers")
+            findings.bad("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)
         }
         guard findings.areGood else { throw ExitCode(ExitStatus.failed.rawValue) }
     }
@@ -71,11 +71,17 @@ struct DoctorCommand: AsyncParsableCommand {
             }
             let answer = ServerAnswer(text)
             guard let mode = answer["Mode"] else {
-                findings.odd(
-                    "\(server.name) answers, but does not tell its role",
-                    text.contains("not currently serving")
-                        ? "it is not part of a quorum: check that most of the members are running"
-                        : "allow the command in its configuration: 4lw.commands.whitelist=srvr")
+                if text.contains("not currently serving") {
+                    findings.odd("\(server.name) is running, but does not serve requests", Remedy.lostQuorum)
+                } else {
+                    findings.odd(
+                        "\(server.name) answers, but does not tell its role",
+                        "allow the command in its configuration: 4lw.commands.whitelist=srvr")
+                }
+                continue
+            }
+            guard mode != "read-only" else {
+                findings.bad("\(server.name) is read-only, so it cannot grant locks", Remedy.lostQuorum)
                 continue
             }
             if mode == "leader" || mode == "standalone" { leaders += 1 }
@@ -133,7 +139,9 @@ struct DoctorCommand: AsyncParsableCommand {
             )
             findings.add(check.finding(granted: client.sessionTimeout, requested: asked, worstWrite: worst))
         } catch {
-            findings.bad("\(error)", "the connection is not good enough for locks, or a quorum is missing")
+            findings.bad(
+                "\(error)",
+                Remedy.text(for: error) ?? "the connection is not good enough for locks, or a quorum is missing")
         }
     }
 
@@ -157,7 +165,7 @@ struct DoctorCommand: AsyncParsableCommand {
             try? await client.delete(lockPath)
             if path == nil { try? await client.delete(root) }
         } catch {
-            findings.bad("no lock at \(lockPath): \(error)", Self.advice(error))
+            findings.bad("no lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
         }
     }
 
@@ -181,17 +189,6 @@ struct DoctorCommand: AsyncParsableCommand {
         return
             "if each order or request has a lock path of its own, use a StripedLock: "
             + "servers remove \(manyPaths) idle paths a minute, or as many as -Dznode.container.maxPerMinute allows"
-    }
-
-    private static func advice(_ error: any Error) -> String {
-        guard case LockError.session(let error) = error else { return "see above" }
-        switch error.code {
-        case .notAuthorized:
-            return "ask for the right to create there, authenticate (ZKLOCK_AUTH, --auth-file), or name another path"
-        case .unimplemented:
-            return "these servers do not know containers: use 3.5.3 or later, and finish a rolling upgrade first"
-        default: return "see above"
-        }
     }
 
     private static func time(

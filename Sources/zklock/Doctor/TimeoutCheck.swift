@@ -10,6 +10,8 @@ struct TimeoutCheck {
     private var tick: Duration? { servers.compactMap(\.tick).max() }
     private var isTickKnown: Bool { !servers.isEmpty && servers.allSatisfy { $0.tick != nil } }
 
+    /// The longest session timeout that the client accepts from a server.
+    private static let longestAccepted = Duration.seconds(3600)
     private static let allowConf = "allow the command conf (4lw.commands.whitelist=srvr,conf)"
 
     /// The findings that do not depend on a session.
@@ -42,11 +44,10 @@ struct TimeoutCheck {
 
     private static func unusableLimits(of server: ServerTiming) -> Finding? {
         guard let timeouts = server.timeouts else { return nil }
-        let supported = ConnectionOptions.sessionTimeouts
-        if timeouts.lowerBound > supported.upperBound {
+        if timeouts.lowerBound > longestAccepted {
             return .bad(
                 "\(server.name) has a minimum session timeout of \(timeouts.lowerBound.brief), "
-                    + "but clients accept at most \(supported.upperBound.brief)",
+                    + "but clients accept at most \(longestAccepted.brief)",
                 "lower its minSessionTimeout, which is in milliseconds and defaults to twice its tickTime")
         }
         guard let tick = server.tick, timeouts.upperBound < tick * 4 else { return nil }
@@ -83,13 +84,18 @@ struct TimeoutCheck {
                 "\(text): less than the 6 ticks that clients of an observer need if it uses observerMasterPort",
                 advice(toUse: tick * 6))
         }
+        if granted > ConnectionOptions.sessionTimeouts.upperBound {
+            return .odd(
+                "\(text): the locks of a crashed holder stay held for that long",
+                "lower the servers' minSessionTimeout, which is in milliseconds")
+        }
         return .good("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
     }
 
     private func advice(toUse timeout: Duration) -> String {
         let longest = ConnectionOptions.sessionTimeouts.upperBound
         guard timeout <= longest else {
-            return "lower tickTime in all members: clients accept a session timeout of at most \(longest.brief)"
+            return "lower tickTime in all members: clients can request a session timeout of at most \(longest.brief)"
         }
         let use = "use --session-timeout \(Self.argument(timeout)) or more, and the same in applications"
         guard servers.contains(where: { $0.timeouts.map { $0.upperBound < timeout } ?? false }) else { return use }

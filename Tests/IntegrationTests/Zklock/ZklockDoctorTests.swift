@@ -1,3 +1,4 @@
+import Glibc
 import TestSupport
 import Testing
 import ZooKeeper
@@ -62,6 +63,56 @@ import ZooKeeperTestKit
             }
             let quiet = try await zklock.run(["run", "-q", "--session-timeout", "5s", "/x", "--", "true"])
             #expect(quiet.error == "")
+        }
+    }
+
+    @Test func requiredAuthenticationIsNamed() async throws {
+        var configuration = TestServer.Configuration()
+        configuration.jvmOptions = ["-Dzookeeper.enforce.auth.enabled=true", "-Dzookeeper.enforce.auth.schemes=digest"]
+        try await TestServer.with(configuration) { server in
+            let zklock = try Zklock(.quiet(server.connectString))
+            let ended = try await zklock.run(["doctor"])
+            #expect(ended.status == 125 && ended.output.contains("ZKLOCK_AUTH"), "\(ended.output)")
+            for arguments in [["ls"], ["run", "/x", "--", "true"]] {
+                let other = try await zklock.run(arguments)
+                #expect(other.status == 125 && other.error.contains("authenticationFailed"), "\(other.error)")
+            }
+            let authenticated = try await Shell.run("sh", "ZKLOCK_AUTH=me:secret \"$ZKLOCK\" doctor", zklock)
+            #expect(authenticated.status == 0, "\(authenticated.output)")
+        }
+    }
+
+    @Test func minimumTimeoutOfTwoHoursIsNamed() async throws {
+        var configuration = TestServer.Configuration()
+        configuration.additionalSettings = ["minSessionTimeout": "7200000", "maxSessionTimeout": "7200000"]
+        try await TestServer.with(configuration) { server in
+            let ended = try await doctorWithoutConf(server)
+            #expect(ended.status == 125 && ended.output.contains("minimum session timeout of 2 h"), "\(ended.output)")
+            #expect(ended.output.contains("lower minSessionTimeout"), "\(ended.output)")
+        }
+    }
+
+    @Test func localSessionsAndAReadOnlyMemberAreNamed() async throws {
+        var configuration = TestEnsemble.Configuration()
+        configuration.member.jvmOptions = ["-Dreadonlymode.enabled=true"]
+        configuration.member.additionalSettings = ["localSessionsEnabled": "true"]
+        try await TestEnsemble.with(2, configuration: configuration) { ensemble in
+            let local = try await Zklock(.quiet(ensemble.connectString)).run(["doctor"])
+            #expect(local.status == 125, "\(local.output)")
+            #expect(local.output.contains("→ set localSessionsUpgradingEnabled=true"), "\(local.output)")
+
+            let member = try #require(try await ensemble.followers().first)
+            try await ensemble.leader().kill()
+            // A server does not announce a change of its mode.
+            try await within(.seconds(60)) {
+                while (try? await member.fourLetterWord("srvr"))?.contains("Mode: read-only") != true {
+                    try await Task.sleep(for: .milliseconds(50))
+                }
+            }
+            // The rest of the check would only wait for a connection.
+            let alone = try await Zklock(.quiet(member.connectString)).run(
+                ["doctor"], onOutput: ["is read-only": { kill($0, SIGTERM) }])
+            #expect(alone.output.contains("BAD  \(member.connectString) is read-only"), "\(alone.output)")
         }
     }
 }
