@@ -19,6 +19,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "imports.h"
+
 // What this package uses of the C client. A name that is missing here cannot be used: the linker does not know the library.
 #define CZK_FUNCTIONS(X)                                                                                                   \
     X(is_unrecoverable) X(zoo_acreate2_ttl) X(zoo_add_auth) X(zoo_adelete) X(zoo_aget_acl) X(zoo_amulti)                   \
@@ -59,7 +61,8 @@ static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_
     return NULL;
 }
 
-// Declared by the system's header only for _GNU_SOURCE.
+// Declared by the system's headers only for _GNU_SOURCE.
+int pipe2(int descriptors[2], int flags);
 int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *due);
 
 // Variadic in C, as the next ones.

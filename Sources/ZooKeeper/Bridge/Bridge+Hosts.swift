@@ -9,20 +9,44 @@ extension Bridge {
     static let nowhere = "127.255.255.254:1"
 
     /// The numeric addresses to connect to.
-    var hosts: [String] { handle.withLock { $0.home ?? $0.hosts.addresses } }
+    var hosts: [String] { handle.withLock { ($0.home ?? $0.hosts.addresses) + $0.spareHosts } }
 
     /// Replaces the numeric addresses to connect to. The C client may move the connection for balance.
     ///
     /// - Parameter keepsOthers: whether to try the former addresses, too, after the new ones.
     func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool = false) {
         guard !addresses.isEmpty else { return }
+        handle.withLock { setHosts(addresses, keepingOthers: keepsOthers, &$0) }
+    }
+
+    /// Adds addresses without disturbing a connection.
+    ///
+    /// Given a longer list, the C client may move to another server, which fails the requests in flight. So while it is
+    /// connected, the addresses are held back until ``useSpareHosts()``.
+    func addHosts(_ addresses: [String]) {
         handle.withLock { handle in
-            let former = keepsOthers ? handle.home ?? handle.hosts.addresses : []
-            let addresses = addresses + former.filter { !addresses.contains($0) }
-            if handle.home != nil { return handle.home = addresses }
-            // The C client may reconnect even if it gets the same addresses again.
-            if Set(addresses) != Set(handle.hosts.addresses) { connect(to: addresses, &handle) }
+            let known = (handle.home ?? handle.hosts.addresses) + handle.spareHosts
+            handle.spareHosts += addresses.filter { !known.contains($0) }
+            useSpareHosts(&handle)
         }
+    }
+
+    /// Gives the C client the addresses that were held back, unless it is connected.
+    func useSpareHosts() { handle.withLock { useSpareHosts(&$0) } }
+
+    private func useSpareHosts(_ handle: inout Handle) {
+        guard let pointer = handle.pointer, !handle.spareHosts.isEmpty else { return }
+        if c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE { return limitSilence(pointer, handle) }
+        setHosts([], keepingOthers: true, &handle)
+    }
+
+    private func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool, _ handle: inout Handle) {
+        let former = keepsOthers ? handle.spareHosts + (handle.home ?? handle.hosts.addresses) : []
+        let addresses = addresses + former.filter { !addresses.contains($0) }
+        handle.spareHosts = []
+        if handle.home != nil { return handle.home = addresses }
+        // The C client may reconnect even if it gets the same addresses again.
+        if Set(addresses) != Set(handle.hosts.addresses) { connect(to: addresses, &handle) }
     }
 
     func connect(to addresses: [String], _ handle: inout Handle) {
@@ -52,7 +76,7 @@ extension Bridge {
             _ = c.zoo_set_servers(pointer, servers)
             return false
         }
-        if isConnected { return }
+        if isConnected { return limitSilence(pointer, handle) }
         if client.isThreaded { return wakeAfterLoss(pointer) }
         // The C client has closed the socket.
         handle.socket = -1

@@ -155,9 +155,14 @@ extension Bridge {
 
     /// Has the kernel end the connection if the server's machine does not acknowledge data for an eighth of the session
     /// timeout. The C client waits longer for an answer, and locks would be lost although another server works.
-    private func limitSilence(_ pointer: OpaquePointer, _ handle: Handle) {
-        guard handle.socket >= 0, handle.hosts.addresses.count > 1 else { return }
-        Self.setOption(TCP_USER_TIMEOUT, c.zoo_recv_timeout(pointer) / 8, of: handle.socket)
+    func limitSilence(_ pointer: OpaquePointer, _ handle: Handle) {
+        // With one server there is no alternative, and zero selects the system's default.
+        let limit = handle.hosts.addresses.count + handle.spareHosts.count > 1 ? c.zoo_recv_timeout(pointer) / 8 : 0
+        if client.isThreaded {
+            inbox.threadedSocket.withLock { if let socket = $0 { Self.setOption(TCP_USER_TIMEOUT, limit, of: socket) } }
+        } else if handle.socket >= 0 {
+            Self.setOption(TCP_USER_TIMEOUT, limit, of: handle.socket)
+        }
     }
 
     /// Reports a lost connection that the C client does not report.
@@ -220,7 +225,7 @@ extension Bridge {
     /// After a reconnect, that is one packet with all watches, and each credential. The C client (3.8.0) puts a
     /// credential ahead of what was not sent yet. So the second one would come into the middle of a large packet, and
     /// the server would hang up each time.
-    private static func makeRoom(in socket: Int32) {
+    static func makeRoom(in socket: Int32) {
         var (size, length) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
         var wanted = Int32(2 * WatchTable.byteBudget)
         guard getsockopt(socket, SOL_SOCKET, SO_SNDBUF, &size, &length) == 0, size < wanted else { return }

@@ -10,22 +10,15 @@ extension Bridge {
 
     /// Creates the handle, which starts to connect. Events may arrive before this returns.
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
-        let (list, identity) = (Self.list(endpoint.hosts, after: ([], 0)), endpoint.identity)
+        let list = Self.list(endpoint.hosts, after: ([], 0))
         let loop = try joinLoop()
-        let failure = handle.withLock { handle -> Int32? in
+        let failure = handle.withLock { handle -> ZooKeeperError? in
             handle.loop = loop
-            var clientID = identity?.clientID ?? clientid_t()
-            errno = 0
-            let pointer = inbox.collect {
-                withUnsafePointer(to: &clientID) { clientID in
-                    Self.naming(threadsOf: loop.number) {
-                        c.zookeeper_init2(
-                            list.joined(separator: ","), Callbacks.session, Int32(clamping: timeout.milliseconds),
-                            identity == nil ? nil : clientID, nil, ZOO_NO_LOG_CLIENTENV, Callbacks.log)
-                    }
-                }
+            let pointer: OpaquePointer
+            switch Self.naming(threadsOf: loop.number, { makeHandle(list, timeout: timeout) }) {
+            case .success(let made): pointer = made
+            case .failure(let error): return error
             }
-            guard let pointer else { return errno }
             _ = c.zoo_set_servers_resolution_delay(pointer, -1)
             handle.pointer = pointer
             handle.hosts = (endpoint.hosts, list.count)
@@ -34,10 +27,27 @@ extension Bridge {
             watchAttempts(&handle)
             return nil
         }
-        guard let failure else { return }
-        throw ZooKeeperError(
-            .internalInconsistency, operation: "connect",
-            detail: "the C client could not be set up for \(endpoint.hosts): \(String(cString: strerror(failure)))")
+        if let failure { throw failure }
+    }
+
+    private func makeHandle(_ list: [String], timeout: Duration) -> Result<OpaquePointer, ZooKeeperError> {
+        defer { releaseThreads() }
+        guard reserveThreads() else { return .failure(.threadShortage) }
+        let (pointer, number) = withUnsafePointer(to: endpoint.identity?.clientID ?? clientid_t()) { clientID in
+            inbox.collect {
+                errno = 0
+                let pointer = c.zookeeper_init2(
+                    list.joined(separator: ","), Callbacks.session, Int32(clamping: timeout.milliseconds),
+                    endpoint.identity == nil ? nil : clientID, nil, ZOO_NO_LOG_CLIENTENV, Callbacks.log)
+                return (pointer, errno)
+            }
+        }
+        if let pointer { return .success(pointer) }
+        if number == EMFILE || number == ENFILE { return .failure(.descriptorShortage(number)) }
+        return .failure(
+            ZooKeeperError(
+                .internalInconsistency, operation: "connect",
+                detail: "the C client could not be set up for \(endpoint.hosts): \(String(cString: strerror(number)))"))
     }
 
     private func joinLoop() throws(ZooKeeperError) -> (number: UInt32, bell: Int32) {
@@ -51,14 +61,10 @@ extension Bridge {
             EventLoop.shared.wait(for: bell, of: EventLoop.Source(bridge: $0, connection: 0)) == .added
         }
         guard let number, isKnown == true else {
-            let reason = String(cString: strerror(errno))
+            let reason = errno
             if let number { EventLoop.shared.remove(number) }
             if bell >= 0 { Glibc.close(bell) }
-            throw ZooKeeperError(
-                .tooManySessions, operation: "connect",
-                detail:
-                    "no file descriptor or thread left for another session (\(reason)): close some or raise the limit"
-            )
+            throw reason == EAGAIN ? .threadShortage : .descriptorShortage(reason)
         }
         inbox.mail.withLock { $0.bell = bell }
         return (number, bell)

@@ -31,6 +31,25 @@ extension Bridge {
         return body()
     }
 
+    /// Starts the two threads that the C client takes over when the handle is created; see ``ReservedThread``.
+    ///
+    /// - Returns: whether they are available or not needed.
+    func reserveThreads() -> Bool {
+        guard client.isRedirected else { return true }
+        let threads = (0..<2).compactMap { _ in ReservedThread() }
+        inbox.reservedThreads.withLock { $0 = threads }
+        return threads.count == 2
+    }
+
+    /// Ends the reserved threads that the C client has not taken.
+    func releaseThreads() {
+        let threads = inbox.reservedThreads.withLock { threads in
+            defer { threads = [] }
+            return threads
+        }
+        for thread in threads { thread.release() }
+    }
+
     // MARK: News
 
     /// Collects the news from the C client's threads.
@@ -42,6 +61,10 @@ extension Bridge {
             guard let pointer = handle.pointer else { return nil }
             inbox.openMail()
             if !inbox.content.pointee.isConnected { watchAttempts(&handle) }
+            if handle.connection != inbox.content.pointee.connections {
+                handle.connection = inbox.content.pointee.connections
+                limitSilence(pointer, handle)
+            }
             if !handle.order.held.isEmpty { inbox.collect { goOn(pointer, &handle) } }
             swap(&inbox.content.pointee.notices, &inbox.content.pointee.told)
             return inbox.content.pointee.told.isEmpty ? nil : handle.session

@@ -17,6 +17,8 @@ final class Bridge: Transport {
         var isClosing = false
         /// The addresses that the C client was given last, and the length of the list that was made from them.
         var hosts = (addresses: [String](), count: 0)
+        /// The addresses that were found during this connection; see ``addHosts(_:)``.
+        var spareHosts: [String] = []
         /// The number by which the event loop knows this bridge, and the *bell*, a descriptor that makes the loop call
         /// it: a `timerfd`, or an `eventfd` for news from the C client's own threads.
         var loop: (number: UInt32, bell: Int32)?

@@ -20,14 +20,16 @@ package struct CClient: @unchecked Sendable {
     package let isThreaded: Bool
     /// Whether the rest of the process uses the same copy, and with it settings such as the log level.
     let isShared: Bool
+    /// Whether the multi-threaded build calls the replacements in ``SystemCalls``.
+    let isRedirected: Bool
 
     /// The C client's functions and constants, by their names in C.
     var c: czk_client { table.pointee }
 
     /// Returns the C client's library, which the first call opens.
     ///
-    /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if neither build can be opened. The next call tries again,
-    ///   since the package may be installed by then, or the process may have had no free descriptor.
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if neither build can be opened, or
+    ///   ``ZooKeeperError/Code/tooManySessions`` if no file descriptor is free for that. The next call tries again.
     package static func opened() throws(ZooKeeperError) -> CClient {
         let result = library.withLock { library -> Result<CClient, ZooKeeperError> in
             if let library { return .success(library) }
@@ -59,6 +61,7 @@ package struct CClient: @unchecked Sendable {
             case .failure(let flaw): reasons.append(flaw.reason)
             }
         }
+        if let shortage = ZooKeeperError.currentDescriptorShortage() { return .failure(shortage) }
         return .failure(
             ZooKeeperError(
                 .libraryMissing, operation: "connect",
@@ -85,11 +88,12 @@ package struct CClient: @unchecked Sendable {
             table.pointee.zoo_deterministic_conn_order(1)
             seedUnlessSeeded()
         }
+        // Only the multi-threaded build has synchronous functions.
+        let isThreaded = dlsym(library, "zoo_create") != nil
         return .success(
             CClient(
-                table: UnsafePointer(table), library: name,
-                // Only the multi-threaded build has synchronous functions.
-                isThreaded: dlsym(library, "zoo_create") != nil, isShared: isShared))
+                table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared,
+                isRedirected: isThreaded && SystemCalls.redirect(in: library)))
     }
 
     /// Seeds `drand48()`, unless the program has seeded or used it.

@@ -15,6 +15,7 @@ final class ConnectionFailures: Sendable {
             // The C client sets `EHOSTDOWN` when it reads the end of the stream.
             case EHOSTDOWN, ECONNRESET, EPIPE: "the server closed the connection"
             case ETIMEDOUT: "no response"
+            case EMFILE, ENFILE: ZooKeeperError.descriptorShortage(number).detail
             default: String(cString: strerror(number))
             }
         }

@@ -23,9 +23,16 @@ package enum DetachedThread {
         TimerThread.shared.schedule(at: .now + .milliseconds(50)) { start(name, body) }
     }
 
+    /// Runs `body` on a new thread or, if the process cannot start one, on the cooperative pool.
+    ///
+    /// This is for brief work that frees threads, which must not wait for a free one.
+    static func startOrBorrow(_ name: String, _ body: @escaping @Sendable () -> Void) {
+        if !startNow(name, body) { Task.detached { body() } }
+    }
+
     /// Runs `body` on a new thread at once, or not at all.
     ///
-    /// - Returns: whether a thread was available.
+    /// - Returns: whether a thread was available. If not, `errno` is `EAGAIN`.
     static func startNow(_ name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
         let job = Unmanaged.passRetained(Job(name: name, body: body))
         var attributes = pthread_attr_t()
@@ -42,7 +49,9 @@ package enum DetachedThread {
                 job.body()
                 return nil
             }, job.toOpaque())
-        if status != 0 { job.release() }
-        return status == 0
+        guard status != 0 else { return true }
+        job.release()
+        errno = EAGAIN
+        return false
     }
 }

@@ -3,50 +3,42 @@ import Glibc
 
 /// Resolves host names to numeric addresses, so that the C client never asks the resolver.
 enum HostResolver {
+    /// The result for one server.
     struct Answer: Sendable {
-        /// The numeric addresses in the form that the C client reads, `127.0.0.1:2181` or `::1:2181`, in the order in
-        /// which to try them. The addresses of one server are as far apart as possible.
-        var addresses: [String]
-        /// The reasons why some hosts have no address, as text.
-        var reasons: String { failures.map { "\($0.server.host): \($0.reason)" }.joined(separator: "; ") }
-        /// The hosts without an address, with the resolver's reason.
-        var failures: [(server: ConnectString.Server, reason: String)]
-        /// Whether a resolver could not be asked, and may know the host when it is asked again.
+        /// The numeric addresses in the form that the C client reads, `127.0.0.1:2181` or `::1:2181`.
+        var addresses: [String] = []
+        /// The resolver's reason why there are no addresses.
+        var failure: String?
+        /// Whether the name server could not be asked, and may know the host when it is asked again.
         var mayPass = false
     }
 
-    /// Returns the addresses of the servers. Blocks until the system's resolver has answered. The servers are in random
-    /// order, so that the clients of an ensemble spread over its members.
-    static func resolve(_ servers: [ConnectString.Server]) -> Answer {
-        var answer = Answer(addresses: [], failures: [])
-        var found: [[String]] = []
-        for server in servers.shuffled() {
-            var addresses: [String] = []
-            var hints = addrinfo()
-            hints.ai_family = AF_UNSPEC
-            hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-            var list: UnsafeMutablePointer<addrinfo>?
-            let status = getaddrinfo(server.host, nil, &hints, &list)
-            guard status == 0 else {
-                answer.failures.append((server, String(cString: gai_strerror(status))))
-                if status == EAI_AGAIN { answer.mayPass = true }
-                continue
-            }
-            defer { freeaddrinfo(list) }
-            var entry = list
-            while let current = entry {
-                if let address = numeric(current.pointee) {
-                    let text = "\(address):\(server.port)"
-                    if !addresses.contains(text) { addresses.append(text) }
-                }
-                entry = current.pointee.ai_next
-            }
-            found.append(addresses)
+    /// Whether `host` is an address, which needs no name server.
+    static func isNumeric(_ host: String) -> Bool {
+        var address = in6_addr()
+        return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1
+    }
+
+    /// Returns the addresses of a server. Blocks until the system's resolver has responded, and cannot be interrupted.
+    static func resolve(_ server: ConnectString.Server) -> Answer {
+        var hints = addrinfo()
+        hints.ai_family = AF_UNSPEC
+        hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
+        var list: UnsafeMutablePointer<addrinfo>?
+        let status = getaddrinfo(server.host, nil, &hints, &list)
+        guard status == 0 else {
+            let reason = status == EAI_SYSTEM ? String(cString: strerror(errno)) : String(cString: gai_strerror(status))
+            return Answer(failure: reason, mayPass: status == EAI_AGAIN)
         }
-        for place in 0..<(found.map(\.count).max() ?? 0) {
-            for addresses in found where addresses.indices.contains(place) {
-                if !answer.addresses.contains(addresses[place]) { answer.addresses.append(addresses[place]) }
+        defer { freeaddrinfo(list) }
+        var answer = Answer()
+        var entry = list
+        while let current = entry {
+            if let address = numeric(current.pointee) {
+                let text = "\(address):\(server.port)"
+                if !answer.addresses.contains(text) { answer.addresses.append(text) }
             }
+            entry = current.pointee.ai_next
         }
         return answer
     }

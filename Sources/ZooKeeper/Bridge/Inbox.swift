@@ -31,8 +31,8 @@ final class Inbox: @unchecked Sendable {
         var server: String?
         /// The number of requests for which the C client has yet to call back.
         var unanswered = 0
-        /// Whether there has been a connection.
-        var hasConnected = false
+        /// The number of connections so far.
+        var connections: UInt32 = 0
         /// Whether this is not the first connection, and it is not known yet whether all packets from its beginning
         /// were sent.
         var isResumed = false
@@ -58,6 +58,10 @@ final class Inbox: @unchecked Sendable {
     let isLosingConnection = Locked(false)
     /// The instant at which the C client's own thread began its latest attempt to connect after a failure.
     let latestAttempt = Locked(Uptime.now)
+    /// The socket of the multi-threaded build, which cannot close it while this lock is held; see ``SystemCalls``.
+    let threadedSocket = Locked<Int32?>(nil)
+    /// The threads for the multi-threaded build, while the handle is being created.
+    let reservedThreads = Locked<[ReservedThread]>([])
 
     init(client: CClient, chroot: Chroot, log: LogOutlet) {
         (self.client, self.chroot, self.log) = (client, chroot, log)
@@ -111,8 +115,8 @@ final class Inbox: @unchecked Sendable {
         case .linkChanged(.connected(_, _, let server)):
             content.pointee.isConnected = true
             content.pointee.server = server
-            content.pointee.isResumed = content.pointee.hasConnected
-            content.pointee.hasConnected = true
+            content.pointee.isResumed = content.pointee.connections > 0
+            content.pointee.connections &+= 1
             failures.connected()
             if client.isThreaded { isLosingConnection.withLock { $0 = false } }
         case .linkChanged: content.pointee.isConnected = false

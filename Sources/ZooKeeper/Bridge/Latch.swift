@@ -21,6 +21,10 @@ final class Latch: @unchecked Sendable {
         sem_post(semaphore)
     }
 
+    func wait() {
+        while sem_wait(semaphore) != 0 && errno == EINTR {}
+    }
+
     /// Returns when the latch is opened, or after `limit`.
     func wait(atMost limit: Duration) {
         var due = timespec()

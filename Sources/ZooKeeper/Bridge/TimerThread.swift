@@ -10,10 +10,17 @@ import Locking
 package final class TimerThread: Sendable {
     package struct ID: Hashable, Sendable { fileprivate let key: TimerHeap<@Sendable () -> Void>.Key }
 
-    package static let shared = TimerThread()
+    /// No deadline is kept without the thread, so the first use waits until the process can start it.
+    package static let shared: TimerThread = {
+        while !startIfPossible() { usleep(10_000) }
+        return instance
+    }()
+
+    private static let instance = TimerThread()
 
     private struct State {
         var timers = TimerHeap<@Sendable () -> Void>()
+        var isRunning = false
         var armed: Uptime?
         /// The kernel's timer; `nil` until the process has a descriptor to spare.
         var descriptor: Int32?
@@ -25,9 +32,14 @@ package final class TimerThread: Sendable {
 
     private let state = Locked(State())
 
-    private init() {
-        // No deadline is kept without this thread. A process that cannot start a thread waits here until it can.
-        while !DetachedThread.startNow("zk-timer", { [self] in run() }) { usleep(10_000) }
+    private init() {}
+
+    /// Starts the thread unless it is running, and returns whether it is running now.
+    static func startIfPossible() -> Bool {
+        instance.state.withLock { state in
+            if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-timer") { instance.run() } }
+            return state.isRunning
+        }
     }
 
     /// Runs `body` on the timer thread at `due`, or at once if that has passed.

@@ -8,7 +8,9 @@ extension SessionKeeper {
             guard let self else { return }
             let detail = ZooKeeperError.noAnswer(from: "\(servers)", within: "\(configuration.connectTimeout)")
             let timedOut = ZooKeeperError(.connectTimedOut, operation: "connect", detail: explaining(detail))
-            failFirst(core.withLock(\.obstacle) ?? timedOut)
+            let (isResolving, obstacle) = core.withLock { ($0.isResolving, $0.obstacle) }
+            let isLookupPending = isResolving && !lookups.unresolved(of: servers.servers).isEmpty
+            failFirst(isLookupPending ? hostNotFound(servers) : obstacle ?? descriptorShortage ?? timedOut)
         }
         defer { TimerThread.shared.cancel(timer) }
         guard let result = await first.valueUnlessCancelled() else {

@@ -7,6 +7,8 @@ extension SessionKeeper {
         let start = Uptime.now
         /// The failures that have been logged, each of which is logged once.
         var logged: Set<ConnectionFailures.Failure> = []
+        /// The same for names whose lookup is slow.
+        var loggedHosts: Set<String> = []
     }
 
     /// Notes that the client has no connection. A short outage is routine, so warnings begin only after a quarter of the
@@ -43,13 +45,19 @@ extension SessionKeeper {
         TimerThread.shared.schedule(at: .now + delay) { [weak self] in
             guard let self, broadcast.state != .closed else { return }
             let failures = connectionFailures
-            let unlogged = core.withLock { core -> [ConnectionFailures.Failure]? in
+            let hosts = lookups.slowHosts(of: servers.servers, limit: .milliseconds(500))
+            let previous = core.withLock { core -> Outage? in
                 guard let outage = core.outage, outage.start == start else { return nil }
                 core.outage?.logged.formUnion(failures)
-                return failures.filter { !outage.logged.contains($0) }
+                core.outage?.loggedHosts.formUnion(hosts)
+                return outage
             }
-            guard let unlogged else { return }
-            for failure in unlogged {
+            guard let previous else { return }
+            if let descriptorShortage { failFirst(descriptorShortage) }
+            for host in hosts where !previous.loggedHosts.contains(host) {
+                logger.report(.warning, "the DNS lookup of a server is slow", metadata: ["zookeeper.host": "\(host)"])
+            }
+            for failure in failures where !previous.logged.contains(failure) {
                 logger.report(
                     .warning, "cannot connect to a server; retrying",
                     metadata: ["zookeeper.server": "\(failure.server)", "zookeeper.error": "\(failure.reason)"])
@@ -62,11 +70,19 @@ extension SessionKeeper {
         currentSession?.carrier.bridge?.inbox.failures.all ?? []
     }
 
+    /// The error if the current session cannot connect because the process has no descriptor for a socket.
+    var descriptorShortage: ZooKeeperError? {
+        connectionFailures.first(where: \.isDescriptorShortage).map { .descriptorShortage($0.number) }
+    }
+
     /// Returns the description of a timeout, followed by its causes as far as they are known.
     func explaining(_ timeout: String) -> String {
         let errors = core.withLock { [$0.obstacle, $0.rejection] }.compactMap { $0 }
         var causes = errors.map { "\($0.code): \($0.detail)" }
         causes += currentSession?.carrier.bridge?.inbox.failures.causes ?? []
+        if core.withLock({ $0.outage != nil && $0.obstacle?.code != .hostNotFound }) {
+            causes += lookups.problems(of: servers.servers)
+        }
         if let code = logOutlet.recentBusyCode { causes.append("\(code): \(code.advice)") }
         return causes.isEmpty ? timeout : "\(timeout) (\(causes.joined(separator: "; ")))"
     }

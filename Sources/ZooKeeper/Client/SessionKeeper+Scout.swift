@@ -30,7 +30,8 @@ extension SessionKeeper {
         let (servers, credentials) = core.withLock { ($0.servers, $0.credentials) }
         guard
             let scout = try? Session(
-                over: carrier(servers), chroot: servers.chroot, timeout: configuration.sessionTimeout,
+                over: carrier(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
+                timeout: configuration.sessionTimeout,
                 credentials: credentials, logger: logger,
                 observer: { [weak self, weak session] scout, event in
                     guard let self, let session else { return }

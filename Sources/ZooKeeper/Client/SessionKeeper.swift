@@ -28,6 +28,10 @@ final class SessionKeeper: Sendable {
         var obstacle: ZooKeeperError?
         /// The reason why the latest session was rejected before a server responded in it; `nil` after a response.
         var rejection: ZooKeeperError?
+        /// Whether the next session is waiting for its first address.
+        var isResolving = false
+        /// Whether a timer will retry the names that have no address.
+        var retriesNames = false
         /// Set while the client has no usable connection.
         var outage: Outage?
         /// Whether a server has shown the root of the client in any session.
@@ -48,7 +52,7 @@ final class SessionKeeper: Sendable {
     let configuration: ZooKeeperClient.Configuration
     /// Makes the transport of each session; `nil` for the C client.
     let makeTransport: (@Sendable () -> any Transport)?
-    let lookUp: @Sendable ([ConnectString.Server]) -> HostResolver.Answer
+    let lookups: HostLookups
     let core: Locked<Core>
     /// Held while sessions are given addresses, so that older ones never follow newer ones. It is taken before `core`,
     /// which the timer thread needs and which therefore must not wait for the C client.
@@ -65,15 +69,18 @@ final class SessionKeeper: Sendable {
         _ configuration: ZooKeeperClient.Configuration,
         _ servers: ConnectString,
         makeTransport: (@Sendable () -> any Transport)? = nil,
-        lookUp: @escaping @Sendable ([ConnectString.Server]) -> HostResolver.Answer = HostResolver.resolve
+        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.Answer = HostResolver.resolve
     ) {
         self.configuration = configuration
         broadcast = StateBroadcast(metrics)
         logOutlet = LogOutlet(configuration.logger)
         self.makeTransport = makeTransport
-        self.lookUp = lookUp
+        lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
         core = Locked(Core(servers: servers, credentials: configuration.credentials))
-        DetachedThread.start("zk-open") { self.open(retryAfter: .milliseconds(100)) }
+        let pause = Duration.milliseconds(100)
+        if !DetachedThread.startNow("zk-open", { self.open(retryAfter: pause) }) {
+            cannotOpen(.threadShortage, retryAfter: pause)
+        }
     }
 
     var logger: Logger { configuration.logger }
@@ -137,66 +144,6 @@ final class SessionKeeper: Sendable {
         _ = waiter
     }
 
-    /// Opens a session. If that fails, tries again at growing intervals. Blocks the calling thread, so it needs one of
-    /// its own.
-    func open(retryAfter pause: Duration) {
-        guard broadcast.state != .closed else { return }
-        beginOutage()
-        let opening = Promise<Session?>()
-        do throws(ZooKeeperError) {
-            let servers = servers
-            let carrier = try carrier(servers)
-            let isWanted = core.withLock { core in
-                guard broadcast.state != .closed else { return false }
-                core.opening = opening
-                return true
-            }
-            guard isWanted else { return carrier.close() }
-            let session = try Session(
-                over: carrier, chroot: servers.chroot, timeout: configuration.sessionTimeout,
-                credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
-                logger: logger,
-                metrics: metrics,
-                makeParentsOfRoot: { [weak self] in
-                    guard let self else { return .rootIsGone }
-                    return await makeParentsOfRoot(by: $0)
-                },
-                observer: { [weak self] session, event in self?.sessionChanged(session, event) })
-            core.withLock { $0.obstacle = nil }
-            adopt(session)
-            opening.resolve(session)
-            catchUp(session, openedWith: servers)
-            lookAgain(session, epoch: 0)
-        } catch {
-            opening.resolve(nil)
-            logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
-            let mayPass = core.withLock { core in
-                defer { core.obstacle = error }
-                return error.code == .hostNotFound && core.obstacle != nil
-            }
-            if !mayPass { failFirst(error) }
-            retry(after: pause)
-        }
-    }
-
-    func carrier(_ servers: ConnectString) throws(ZooKeeperError) -> Carrier {
-        if let makeTransport { return .other(makeTransport()) }
-        let answer = resolve(servers)
-        let error = ZooKeeperError(.hostNotFound, operation: "connect", detail: answer.reasons)
-        let isFound = !answer.addresses.isEmpty
-        core.withLock { $0.obstacle = !isFound && answer.mayPass ? error : nil }
-        guard isFound else { throw error }
-        return .bridge(try bridge(answer.addresses))
-    }
-
-    func retry(after pause: Duration) {
-        guard broadcast.state != .closed else { return }
-        TimerThread.shared.schedule(at: .now + pause) { [weak self] in
-            guard let self else { return }
-            DetachedThread.start("zk-open") { self.open(retryAfter: min(pause * 2, .seconds(5))) }
-        }
-    }
-
     /// Adds a credential that was accepted in `session` for all later sessions.
     ///
     /// Fails if the session has ended. The next one may be open already, so the credential has yet to be sent there.
@@ -226,7 +173,7 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    private func sessionChanged(_ session: Session, _ event: Session.Event) {
+    func sessionChanged(_ session: Session, _ event: Session.Event) {
         if event != .suspended, event != .shuttingDown { recallScout() }
         switch event {
         case .connected(let epoch):
@@ -245,6 +192,7 @@ final class SessionKeeper: Sendable {
             let hasAnswered = core.withLock { $0.answered === session }
             hasAnswered ? advance(to: .connected, session) : probe(session, epoch: epoch)
         case .suspended:
+            session.carrier.bridge?.useSpareHosts()
             advance(to: .suspended, session)
             beginOutage()
             lostConnection(session)

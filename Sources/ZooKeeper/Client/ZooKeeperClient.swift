@@ -67,6 +67,7 @@ public final class ZooKeeperClient: Sendable {
     package static func connect(
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
+        guard TimerThread.startIfPossible() else { throw .threadShortage }
         let client = try ZooKeeperClient(configuration, makeTransport: makeTransport)
         do {
             try await client.keeper.firstConnection()
@@ -118,7 +119,8 @@ public final class ZooKeeperClient: Sendable {
     /// balance. If calls overlap, the list of the one that began last applies, unless that call throws.
     ///
     /// - Parameter servers: the members of the ensemble, as in ``Configuration/servers``, with the same root or none.
-    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString` or `hostNotFound`; nothing has changed then.
+    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString`, or `hostNotFound` if no name resolves within
+    ///   the `connectTimeout`; `cancelled` or `closed` if that ends the lookup. Nothing has changed then.
     public func updateServers(_ servers: String) async throws(ZooKeeperError) {
         var parsed = try ConnectString(servers)
         let chroot = keeper.servers.chroot

@@ -226,7 +226,7 @@ package final class Session: Sendable {
             entry.completion(.failure(entry.details.failure(Refusal(code: code, mayBeExecuted: true))))
         }
         for handler in ended.watches { handler.tell(.failure(RequestFailure(code))) }
-        DetachedThread.start("zk-close") { [self] in
+        DetachedThread.startOrBorrow("zk-close") { [self] in
             if ended.waits { lateNews.wait(atMost: .seconds(1)) }
             carrier.close()
             closed.resolve(())

@@ -13,12 +13,12 @@ import Testing
         let asked = Recorder<String>()
 
         func keeper(of name: String, _ addresses: [String: String]) throws -> SessionKeeper {
-            let lookUp: @Sendable ([ConnectString.Server]) -> HostResolver.Answer = { [self] servers in
-                let name = servers[0].host
+            let lookUp: @Sendable (ConnectString.Server) -> HostResolver.Answer = { [self] server in
+                let name = server.host
                 let address = asked.all.contains(name) ? nil : addresses[name]
                 asked.append(name)
                 if name == "slow", isAsked.resolve(()) { mayAnswer.wait(atMost: .seconds(600)) }
-                return HostResolver.Answer(addresses: address.map { [$0] } ?? [], failures: [])
+                return HostResolver.Answer(addresses: address.map { [$0] } ?? [])
             }
             var configuration = ZooKeeperClient.Configuration.quiet("\(name):1", sessionTimeout: .seconds(30))
             configuration.connectTimeout = .seconds(60)

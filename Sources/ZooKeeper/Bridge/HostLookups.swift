@@ -1,0 +1,87 @@
+import Locking
+import Logging
+
+/// The host name lookups of one client. Each name is resolved on its own thread, so a slow one delays no other.
+///
+/// A lookup cannot be interrupted. Callers therefore share the one that is in flight, which limits the threads to one
+/// for each name.
+final class HostLookups: Sendable {
+    typealias Server = ConnectString.Server
+    typealias Handler = @Sendable (HostResolver.Answer) -> Void
+
+    private struct Entry {
+        /// The lookup that is in flight.
+        var running: (start: Uptime, handlers: [Handler])?
+        /// The reason why the latest lookup failed.
+        var failure: String?
+        /// The latest addresses. They are kept while the name server cannot be asked.
+        var addresses: [String] = []
+    }
+
+    private let entries = Locked<[Server: Entry]>([:])
+    private let resolve: @Sendable (Server) -> HostResolver.Answer
+    private let logger: Logger
+
+    init(logger: Logger, resolve: @escaping @Sendable (Server) -> HostResolver.Answer) {
+        (self.logger, self.resolve) = (logger, resolve)
+    }
+
+    /// Resolves `server` and calls `handler` with the result. If the process cannot start a thread, blocks until then.
+    func lookUp(_ server: Server, then handler: @escaping Handler) {
+        if HostResolver.isNumeric(server.host) { return handler(resolve(server)) }
+        let isFirst = entries.withLock { entries in
+            let running = entries[server]?.running ?? (.now, [])
+            entries[server, default: Entry()].running = (running.start, running.handlers + [handler])
+            return running.handlers.isEmpty
+        }
+        if isFirst, !DetachedThread.startNow("zk-resolve", { self.run(server) }) { run(server) }
+    }
+
+    private func run(_ server: Server) {
+        let answer = resolve(server)
+        let previous = entries.withLock { entries in
+            let previous = entries[server] ?? Entry()
+            let addresses = answer.mayPass ? previous.addresses : answer.addresses
+            entries[server] = Entry(failure: answer.failure, addresses: addresses)
+            return previous
+        }
+        if let failure = answer.failure, failure != previous.failure {
+            logger.report(
+                .warning, "host not found",
+                metadata: ["zookeeper.host": "\(server.host)", "zookeeper.error": "\(failure)"])
+        }
+        for handler in previous.running?.handlers ?? [] { handler(answer) }
+    }
+
+    /// Returns the addresses that these names had when they were last resolved.
+    func lastAddresses(of servers: [Server]) -> [String] {
+        entries.withLock { entries in servers.flatMap { entries[$0]?.addresses ?? [] } }
+    }
+
+    /// Returns the servers whose lookup has failed or is in flight.
+    func unresolved(of servers: [Server]) -> [Server] {
+        entries.withLock { entries in servers.filter { entries[$0]?.failure != nil || entries[$0]?.running != nil } }
+    }
+
+    /// Returns the names whose lookup has been in flight for longer than `limit`.
+    func slowHosts(of servers: [Server], limit: Duration) -> [String] {
+        entries.withLock { entries in
+            servers.filter { entries[$0]?.running.map { .now - $0.start > limit } ?? false }.map(\.host)
+        }
+    }
+
+    /// Describes each lookup that has failed or is in flight.
+    func problems(of servers: [Server]) -> [String] {
+        entries.withLock { entries in
+            servers.compactMap { server in
+                guard let entry = entries[server], entry.failure != nil || entry.running != nil else { return nil }
+                return "\(server.host): \(entry.failure ?? "the DNS lookup is still pending")"
+            }
+        }
+    }
+
+    /// Discards the results for names that the client no longer uses.
+    func keepOnly(_ servers: [Server]) {
+        entries.withLock { $0 = $0.filter { servers.contains($0.key) || $0.value.running != nil } }
+    }
+}

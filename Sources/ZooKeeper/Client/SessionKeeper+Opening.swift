@@ -1,0 +1,75 @@
+import Locking
+import Logging
+
+/// Opens the client's sessions.
+extension SessionKeeper {
+    /// Opens a session. If that fails, tries again at growing intervals. Blocks the calling thread, so it needs one of
+    /// its own.
+    func open(retryAfter pause: Duration) {
+        guard broadcast.state != .closed else { return }
+        beginOutage()
+        let (opening, servers) = (Promise<Session?>(), servers)
+        let resolution = Resolution(servers.servers, lookups)
+        do throws(ZooKeeperError) {
+            core.withLock { $0.isResolving = makeTransport == nil }
+            defer { core.withLock { $0.isResolving = false } }
+            let carrier = try carrier(servers, resolution)
+            let isWanted = core.withLock { core in
+                core.isResolving = false
+                guard broadcast.state != .closed else { return false }
+                core.opening = opening
+                return true
+            }
+            guard isWanted else { return carrier.close() }
+            let session = try Session(
+                over: carrier, chroot: servers.chroot, timeout: configuration.sessionTimeout,
+                credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
+                logger: logger, metrics: metrics,
+                makeParentsOfRoot: { [weak self] in
+                    guard let self else { return .rootIsGone }
+                    return await makeParentsOfRoot(by: $0)
+                },
+                observer: { [weak self] session, event in self?.sessionChanged(session, event) })
+            core.withLock { $0.obstacle = nil }
+            adopt(session)
+            opening.resolve(session)
+            catchUp(session, openedWith: servers)
+            follow(resolution, of: servers, for: session, epoch: 0)
+            lookAgain(session, epoch: 0)
+        } catch {
+            opening.resolve(nil)
+            guard broadcast.state != .closed else { return }
+            cannotOpen(error, mayPass: error.code == .hostNotFound && resolution.mayPass, retryAfter: pause)
+        }
+    }
+
+    /// Returns the transport for a new session, as soon as one of the servers has an address.
+    ///
+    /// Addresses from earlier lookups are not used. They may belong to another ensemble by now, which would accept a
+    /// new session.
+    func carrier(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError) -> Carrier {
+        if let makeTransport { return .other(makeTransport()) }
+        resolution.run { broadcast.state != .closed && self.servers == servers }
+        let addresses = updates.withLock { self.servers == servers ? resolution.addresses : $0.applied.addresses }
+        guard !addresses.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
+        return .bridge(try bridge(addresses))
+    }
+
+    /// Reports why a session could not be opened, and tries again after `pause`.
+    ///
+    /// - Parameter mayPass: whether `connect` keeps waiting, up to its timeout.
+    func cannotOpen(_ error: ZooKeeperError, mayPass: Bool = false, retryAfter pause: Duration) {
+        logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
+        core.withLock { $0.obstacle = error }
+        if !mayPass { failFirst(error) }
+        retry(after: pause)
+    }
+
+    func retry(after pause: Duration) {
+        guard broadcast.state != .closed else { return }
+        TimerThread.shared.schedule(at: .now + pause) { [weak self] in
+            guard let self else { return }
+            DetachedThread.start("zk-open") { self.open(retryAfter: min(pause * 2, .seconds(5))) }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+import Glibc
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+
+/// The descriptors and threads of a session, with either build of the C client. Each test has a process to itself.
+@Suite(.runsInOwnProcess) struct ProcessLimitTests {
+    @Test func childProcessesInheritNoDescriptor() async {
+        await #expect(processExitsWith: .success) {
+            try await FakePeer.with(.handshake("accepts a session")) { peer in
+                let before = ProcessLimitTests.inheritable
+                let client = try await ProcessLimitTests.connectedSession(to: peer.connectString)
+                // The peer's end of the connection is in this process, too.
+                let added = ProcessLimitTests.inheritable.subtracting(before)
+                #expect(added.filter { ProcessLimitTests.port(of: $0, getsockname) != peer.port } == [])
+                await client.close()
+            }
+        }
+    }
+
+    /// Without this limit, a holder whose server's machine goes silent notices that only after its lease has ended.
+    @Test func kernelDropsASilentConnectionOnceAnotherServerIsKnown() async {
+        await #expect(processExitsWith: .success) {
+            try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
+                let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
+                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [0])
+                alone.keeper.currentSession?.carrier.bridge?.addHosts(["127.0.0.2:1"])
+                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [50_000])
+                let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
+                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [50_000, 50_000])
+                async let closing: Void = alone.close()
+                await other.close()
+                await closing
+            }
+        }
+    }
+
+    /// Each number of free descriptors makes another step fail: loading the library, the lookup, the pipe or the socket.
+    @Test func descriptorShortageIsNotBlamedOnTheServer() async {
+        await #expect(processExitsWith: .success) {
+            await ProcessLimitTests.startTimer()
+            var limit = rlimit(rlim_cur: 128, rlim_max: 128)
+            try #require(setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0)
+            var taken: [Int32] = []
+            while case let descriptor = open("/dev/null", O_RDONLY), descriptor >= 0 { taken.append(descriptor) }
+            var configuration = ZooKeeperClient.Configuration.quiet("localhost:1")
+            configuration.connectTimeout = .seconds(2)
+            var shortages = 0
+            for descriptor in taken {
+                let error = try await #require(throws: ZooKeeperError.self) {
+                    try await ZooKeeperClient.connect(configuration)
+                }
+                guard error.code == .tooManySessions else {
+                    // Only an attempt that has reached the network may blame the server.
+                    #expect(error.detail.contains("Connection refused"), "\(error)")
+                    break
+                }
+                #expect(error.detail.contains("ulimit -n"), "\(error)")
+                shortages += 1
+                close(descriptor)
+            }
+            #expect((2...8).contains(shortages))
+        }
+    }
+
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer needs threads of its own"))
+    func threadShortageThrowsInsteadOfAborting() async {
+        await #expect(processExitsWith: .success) {
+            let configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
+            let client = try ZooKeeperClient(configuration)
+            let session = try await client.keeper.session("test", until: .now + .seconds(60))
+            // No thread can get a stack of this size. Unlike `RLIMIT_NPROC`, this also affects root.
+            typealias SetDefault = @convention(c) (UnsafePointer<pthread_attr_t>) -> Int32
+            let setDefault = unsafeBitCast(try #require(dlsym(nil, "pthread_setattr_default_np")), to: SetDefault.self)
+            var attributes = pthread_attr_t()
+            pthread_attr_init(&attributes)
+            pthread_attr_setstacksize(&attributes, 1 << 60)
+            try #require(setDefault(&attributes) == 0)
+
+            let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
+            #expect(error?.code == .tooManySessions && error?.detail.contains("ulimit -u") == true, "\(error as Any)")
+            // The C client's own threads are the last ones that a session needs.
+            if try CClient.opened().isThreaded {
+                await expect(.tooManySessions) {
+                    try Session(
+                        over: .bridge(client.keeper.bridge(["127.0.0.1:1"])), timeout: .seconds(10),
+                        logger: configuration.logger
+                    ) { _, _ in }
+                }
+            }
+            // Closing a client is the remedy, so it must not need a new thread.
+            await client.close()
+            #expect(session.closed.current != nil)
+        }
+    }
+
+    // MARK: Helpers
+
+    /// Returns a client whose session has completed its handshake.
+    private static func connectedSession(to servers: String) async throws -> ZooKeeperClient {
+        let client = try ZooKeeperClient(.quiet(servers))
+        let session = try await client.keeper.session("test", until: .now + .seconds(60))
+        let isConnected = Promise<Void>()
+        let (_, link) = session.observe { if case .connected = $0 { isConnected.resolve(()) } }
+        if link != .connected { await isConnected.value() }
+        return client
+    }
+
+    /// Returns when the timer thread has its descriptor.
+    private static func startTimer() async {
+        let hasFired = Promise<Void>()
+        TimerThread.shared.schedule(at: .now) { hasFired.resolve(()) }
+        await hasFired.value()
+    }
+
+    private static var inheritable: Set<Int32> { Set((0..<1024).filter { fcntl($0, F_GETFD) == 0 }) }
+
+    private static func silenceLimits(towards peer: FakePeer) -> [Int32] {
+        (0..<1024).filter { port(of: $0, getpeername) == peer.port }.map { socket in
+            var (limit, length) = (Int32(-1), socklen_t(MemoryLayout<Int32>.size))
+            getsockopt(socket, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &limit, &length)
+            return limit
+        }
+    }
+
+    private static func port(
+        of socket: Int32, _ query: (Int32, UnsafeMutablePointer<sockaddr>?, UnsafeMutablePointer<socklen_t>?) -> Int32
+    ) -> Int? {
+        var (address, length) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
+        let status = withUnsafeMutablePointer(to: &address) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { query(socket, $0, &length) }
+        }
+        return status == 0 && address.sin_family == AF_INET ? Int(in_port_t(bigEndian: address.sin_port)) : nil
+    }
+}

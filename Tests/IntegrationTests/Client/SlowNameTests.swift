@@ -1,0 +1,195 @@
+import Locking
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+
+/// A name server that does not respond for some members of the ensemble.
+@Suite(.light) struct SlowNameTests {
+    /// A name without an entry blocks its lookup until it gets one, or until the test ends.
+    private final class NameServer: Sendable {
+        let asked = Recorder<String>()
+        private let state = Locked<(records: [String: [String]], waiting: [Latch], isOver: Bool)>(([:], [], false))
+
+        /// - Parameter addresses: empty for a name that does not exist, `nil` for one that blocks.
+        func set(_ name: String, to addresses: [String]?) {
+            let waiting = state.withLock { state in
+                state.records[name] = addresses
+                return state.waiting
+            }
+            for latch in waiting { latch.open() }
+        }
+
+        func stop() {
+            state.withLock { $0.isOver = true }
+            set("", to: nil)
+        }
+
+        func resolve(_ server: ConnectString.Server) -> HostResolver.Answer {
+            let latch = Latch()
+            state.withLock { $0.waiting.append(latch) }
+            asked.append(server.host)
+            while true {
+                if let addresses = state.withLock({ $0.isOver ? [] : $0.records[server.host] }) {
+                    return HostResolver.Answer(addresses: addresses, failure: addresses.isEmpty ? "unknown" : nil)
+                }
+                latch.wait()
+            }
+        }
+    }
+
+    /// In the initial records, stands for the address of the working server.
+    private static let working = "working"
+
+    /// Runs `body` with a client of the names `a`, `b` and `c`, and the address of a working server.
+    ///
+    /// - Parameter records: the initial addresses of the names.
+    private func withKeeper(
+        sessionTimeout: Duration = .seconds(6), connectTimeout: Duration = .seconds(60),
+        records: [String: [String]], _ body: (SessionKeeper, NameServer, String) async throws -> Void
+    ) async throws {
+        let address = try await SharedServer.server.value.connectString
+        let names = NameServer()
+        defer { names.stop() }
+        for (name, addresses) in records {
+            names.set(name, to: addresses.map { $0 == Self.working ? address : $0 })
+        }
+        var configuration = ZooKeeperClient.Configuration.quiet("a:1,b:1,c:1", sessionTimeout: sessionTimeout)
+        configuration.connectTimeout = connectTimeout
+        let keeper = SessionKeeper(configuration, try configuration.checked(), lookUp: names.resolve)
+        await #expect(throws: Never.self) { try await body(keeper, names, address) }
+        // The lookups are still blocked, and must not delay this.
+        keeper.close()
+        await keeper.finished.value()
+    }
+
+    /// Waits for a state that no event reports.
+    private func until(_ condition: @escaping @Sendable () -> Bool) async throws {
+        try await within(.seconds(60)) { while !condition() { try await Task.sleep(for: .milliseconds(10)) } }
+    }
+
+    @Test func twoSlowNamesDoNotBlockTheThird() async throws {
+        try await withKeeper(records: ["b": [Self.working]]) { keeper, _, _ in try await keeper.firstConnection() }
+    }
+
+    @Test func lateAddressIsAddedWithoutReconnectingAndUsedAfterALoss() async throws {
+        try await withKeeper(sessionTimeout: .seconds(30), records: ["b": [Self.working]]) { keeper, names, _ in
+            try await keeper.firstConnection()
+            let session = try #require(keeper.currentSession)
+            let bridge = try #require(session.carrier.bridge)
+            names.set("a", to: ["127.0.0.2:1"])
+            try await until { bridge.hosts.contains("127.0.0.2:1") }
+            #expect(bridge.handle.withLock { $0.spareHosts } == ["127.0.0.2:1"])
+            #expect(session.epoch == 1 && session.link == .connected)
+            let states = keeper.broadcast.states()
+            bridge.sendAway()
+            _ = await first(of: states) { $0 == .suspended }
+            bridge.callBack()
+            #expect(bridge.handle.withLock { $0.hosts.addresses }.contains("127.0.0.2:1"))
+        }
+    }
+
+    @Test func errorNamesPendingLookupsWhenNoNameResolves() async throws {
+        try await withKeeper(connectTimeout: .seconds(1), records: [:]) { keeper, names, _ in
+            try await until { names.asked.all.count == 3 }
+            let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
+            #expect(error?.code == .hostNotFound)
+            for name in ["a", "b", "c"] {
+                #expect(error?.detail.contains("\(name): the DNS lookup is still pending") == true, "\(error as Any)")
+            }
+        }
+    }
+
+    @Test func errorNamesPendingLookupsWhenTheResolvedServerIsDown() async throws {
+        try await withKeeper(connectTimeout: .seconds(1), records: ["a": ["127.0.0.1:1"]]) { keeper, _, _ in
+            try await until { keeper.currentSession != nil }
+            let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
+            #expect(error?.code == .connectTimedOut)
+            #expect(error?.detail.contains("c: the DNS lookup is still pending") == true, "\(error as Any)")
+        }
+    }
+
+    @Test func missingNameIsRetriedWhileOthersArePending() async throws {
+        try await withKeeper(records: ["a": []]) { keeper, names, address in
+            try await until { keeper.lookups.problems(of: keeper.servers.servers).contains("a: unknown") }
+            names.set("a", to: [address])
+            try await keeper.firstConnection()
+        }
+    }
+
+    @Test func missingNameIsRetriedWhileConnected() async throws {
+        try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working], "b": [Self.working], "c": []])
+        {
+            keeper, names, _ in
+            try await keeper.firstConnection()
+            names.set("c", to: ["127.0.0.2:1"])
+            try await until { keeper.currentSession?.carrier.bridge?.hosts.contains("127.0.0.2:1") == true }
+        }
+    }
+
+    @Test func movedServerIsFoundWhileOtherNamesArePending() async throws {
+        try await withKeeper(records: ["a": ["127.0.0.2:1"]]) { keeper, names, address in
+            try await until { keeper.currentSession != nil }
+            names.set("a", to: [address])
+            try await keeper.firstConnection()
+            #expect(names.asked.all.count { $0 == "b" } == 1)
+        }
+    }
+
+    @Test func scoutConnectsWhileOtherNamesArePending() async throws {
+        try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working]]) { keeper, _, _ in
+            try await keeper.firstConnection()
+            let bridge = try #require(keeper.currentSession?.carrier.bridge)
+            let states = keeper.broadcast.states()
+            // Only a scout that has connected can end a session that reaches no server.
+            bridge.sendAway()
+            _ = await first(of: states) { $0 == .expired }
+            _ = await first(of: states) { $0 == .connected }
+        }
+    }
+
+    @Test func updateKeepsTheAddressOfASlowMemberAndAddsLateOnes() async throws {
+        try await withKeeper(records: ["a": [Self.working]]) { keeper, names, address in
+            try await keeper.firstConnection()
+            names.set("a", to: nil)
+            names.set("d", to: ["127.0.0.2:1"])
+            try await keeper.update(ConnectString("a:1,d:1,e:1"))
+            let bridge = try #require(keeper.currentSession?.carrier.bridge)
+            #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
+            // The client no longer uses `b`.
+            names.set("b", to: ["127.0.0.4:1"])
+            try await until { keeper.lookups.lastAddresses(of: [.init(host: "b", port: 1)]) == ["127.0.0.4:1"] }
+            names.set("e", to: ["127.0.0.3:1"])
+            try await until { keeper.currentSession?.carrier.bridge?.hosts.contains("127.0.0.3:1") == true }
+            #expect(!bridge.hosts.contains("127.0.0.4:1"))
+        }
+    }
+
+    @Test func updateRescuesAClientWhoseNamesAreAllPending() async throws {
+        try await withKeeper(records: ["d": [Self.working]]) { keeper, names, _ in
+            try await until { names.asked.all.count == 3 }
+            try await keeper.update(ConnectString("d:1"))
+            try await keeper.firstConnection()
+        }
+    }
+
+    @Test func pendingUpdateEndsAtTheTimeout() async throws {
+        try await withKeeper(connectTimeout: .seconds(1), records: ["a": [Self.working]]) { keeper, _, _ in
+            await expect(.hostNotFound) { try await keeper.update(ConnectString("d:1")) }
+            #expect(keeper.servers.servers.count == 3)
+        }
+    }
+
+    @Test func pendingUpdateEndsOnCancellationAndOnClose() async throws {
+        try await withKeeper(records: [:]) { keeper, names, _ in
+            let cancelled = Task { try await keeper.update(ConnectString("d:1")) }
+            let closed = Task { try await keeper.update(ConnectString("e:1")) }
+            try await until { names.asked.all.count == 5 }
+            cancelled.cancel()
+            await expect(.cancelled) { try await cancelled.value }
+            keeper.close()
+            await expect(.closed) { try await closed.value }
+            await expect(.closed) { try await keeper.firstConnection() }
+        }
+    }
+}
