@@ -25,6 +25,27 @@
             #expect(few.credentials.isEmpty)
         }
 
+        private func read(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws -> ZooKeeperClient.Configuration {
+            try .init(config: ConfigReader(provider: InMemoryProvider(values: ["servers": "zk1", key: value])))
+        }
+
+        @Test(arguments: ["30", 30, 30.0] as [ConfigValue])
+        func timeoutIsReadFromAStringOrANumber(_ value: ConfigValue) throws {
+            #expect(try read("session.timeout", value).sessionTimeout == .seconds(30))
+            #expect(try read("request.timeout", value).requestTimeout == .seconds(30))
+            #expect(try read("connect.timeout", value).connectTimeout == .seconds(30))
+        }
+
+        @Test(
+            arguments: [
+                ("session.timeout", true), ("request.timeout", ConfigValue(.intArray([30]), isSecret: false)),
+                ("connect.timeout", ConfigValue(.double(.nan), isSecret: false)), ("user", 4711), ("password", 4711),
+            ] as [(AbsoluteConfigKey, ConfigValue)])
+        func valueOfTheWrongTypeIsAnErrorThatNamesTheKey(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws {
+            let error = try #require(throws: ZooKeeperError.self) { try read(key, value) }
+            #expect(error.code == .invalidArgument && "\(error)".contains("\(key)") && !"\(error)".contains("4711"))
+        }
+
         @Test(arguments: [
             [:],
             ["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_SESSION_TIMEOUT": "soon"],

@@ -17,14 +17,16 @@
         /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
         /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | one of the ``credentials``; both or none |
         ///
-        /// - Throws: What a `ConfigReader` throws if `servers` is missing, or ``ZooKeeperError`` with the code
+        /// A timeout may be a number or a string that contains one.
+        ///
+        /// - Throws: The error of the `ConfigReader` if `servers` is missing, or ``ZooKeeperError`` with the code
         ///   `invalidArgument` for a value that cannot be read.
         public init(config: ConfigReader) throws {
             self.init(servers: try config.requiredString(forKey: "servers"))
             sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
             requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
             connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
-            switch (config.string(forKey: "user"), config.string(forKey: "password", isSecret: true)) {
+            switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
             case (let user?, let password?): credentials = [.digest(user: user, password: password)]
             case (nil, nil): break
             case (.some, nil): throw Self.refusal("there is a user without a password")
@@ -33,12 +35,37 @@
         }
 
         private static func seconds(_ key: ConfigKey, _ config: ConfigReader) throws -> Duration? {
-            // A value that is not a number would be taken for none.
-            guard let text = config.string(forKey: key) else { return nil }
+            let text =
+                config.string(forKey: key) ?? config.double(forKey: key)?.description
+                ?? config.int(forKey: key)?.description
+            guard let text else {
+                guard hasValue(key, config) else { return nil }
+                throw refusal("\(key) is neither a number nor a string: set it to a number of seconds")
+            }
             guard let seconds = Double(text), seconds.isFinite, abs(seconds) < 1e9 else {
-                throw refusal("'\(text)' is no \(key): write a number of seconds")
+                throw refusal("'\(text)' is not a valid \(key): set it to a number of seconds")
             }
             return .seconds(seconds)
+        }
+
+        /// A number is rejected instead of converted, because its original spelling, such as `007`, is lost.
+        private static func string(_ key: ConfigKey, _ config: ConfigReader, isSecret: Bool = false) throws -> String? {
+            if let text = config.string(forKey: key, isSecret: isSecret) { return text }
+            guard hasValue(key, config, isSecret: isSecret) else { return nil }
+            throw refusal("\(key) is not a string: put the value in quotes")
+        }
+
+        /// Returns whether `key` has a value of any type other than a string. A `ConfigReader` returns `nil` both for a
+        /// missing value and for a value of another type, and the errors that tell them apart are not public.
+        private static func hasValue(_ key: ConfigKey, _ config: ConfigReader, isSecret: Bool = false) -> Bool {
+            config.int(forKey: key, isSecret: isSecret) != nil || config.double(forKey: key, isSecret: isSecret) != nil
+                || config.bool(forKey: key, isSecret: isSecret) != nil
+                || config.bytes(forKey: key, isSecret: isSecret) != nil
+                || config.stringArray(forKey: key, isSecret: isSecret) != nil
+                || config.intArray(forKey: key, isSecret: isSecret) != nil
+                || config.doubleArray(forKey: key, isSecret: isSecret) != nil
+                || config.boolArray(forKey: key, isSecret: isSecret) != nil
+                || config.byteChunkArray(forKey: key, isSecret: isSecret) != nil
         }
 
         private static func refusal(_ detail: String) -> ZooKeeperError {
