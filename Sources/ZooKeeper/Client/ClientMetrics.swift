@@ -6,13 +6,20 @@
 /// program has no backend for metrics at the moment at which the client is created.
 struct ClientMetrics: Sendable {
     #if MetricsSupport
-        private let connected = Meter(label: "zookeeper.clients.connected")
-        private let expired = Counter(label: "zookeeper.sessions.expired")
-        private let reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")])
-        private let writes = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "write")])
+        let backend: MetricsBackend
+        private let connected: MetricsBackend.Gauge
+        private let expired: Counter
+        private let reads: Timer
+        private let writes: Timer
 
         init?() {
-            guard !(MetricsSystem.factory is NOOPMetricsHandler) else { return nil }
+            guard let backend = MetricsBackend.current else { return nil }
+            let factory = backend.factory
+            self.backend = backend
+            connected = backend.gauge("zookeeper.clients.connected")
+            expired = Counter(label: "zookeeper.sessions.expired", factory: factory)
+            reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")], factory: factory)
+            writes = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "write")], factory: factory)
         }
     #else
         init?() { return nil }

@@ -11,13 +11,26 @@ import ZooKeeper
 /// No path is among the dimensions: there may be as many paths as customers.
 final class LockMetrics: Sendable {
     #if MetricsSupport
-        fileprivate let waiting = Meter(label: "zookeeper.lock.waiting")
-        fileprivate let held = Meter(label: "zookeeper.lock.held")
-        fileprivate let handovers = Counter(label: "zookeeper.lock.handovers")
-        fileprivate let lost = Counter(label: "zookeeper.lock.lost")
-        fileprivate let holds = Timer(label: "zookeeper.lock.hold")
-        private let waits = ObservedWait.Outcome.allCases.map {
-            Timer(label: "zookeeper.lock.wait", dimensions: [("outcome", $0.rawValue)])
+        /// Retained so that clients created later share the gauges.
+        private let backend: MetricsBackend
+        fileprivate let waiting: MetricsBackend.Gauge
+        fileprivate let held: MetricsBackend.Gauge
+        fileprivate let handovers: Counter
+        fileprivate let lost: Counter
+        fileprivate let holds: Timer
+        private let waits: [Timer]
+
+        private init(_ backend: MetricsBackend) {
+            let factory = backend.factory
+            self.backend = backend
+            waiting = backend.gauge("zookeeper.lock.waiting")
+            held = backend.gauge("zookeeper.lock.held")
+            handovers = Counter(label: "zookeeper.lock.handovers", factory: factory)
+            lost = Counter(label: "zookeeper.lock.lost", factory: factory)
+            holds = Timer(label: "zookeeper.lock.hold", factory: factory)
+            waits = ObservedWait.Outcome.allCases.map {
+                Timer(label: "zookeeper.lock.wait", dimensions: [("outcome", $0.rawValue)], factory: factory)
+            }
         }
 
         fileprivate func wait(_ outcome: ObservedWait.Outcome) -> Timer {
@@ -25,13 +38,14 @@ final class LockMetrics: Sendable {
         }
     #endif
 
-    /// Returns the metrics of all locks of `client`, which are created with the first one.
+    /// Returns the metrics of all locks of `client`, which are created with the first one. They go to the client's
+    /// backend, or to the current one if the client was created without a backend.
     static func of(_ client: ZooKeeperClient) -> LockMetrics? {
         #if MetricsSupport
-            guard !(MetricsSystem.factory is NOOPMetricsHandler) else { return nil }
+            guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
             return client.attachment.withLock { attachment in
                 if let metrics = attachment as? LockMetrics { return metrics }
-                let metrics = LockMetrics()
+                let metrics = LockMetrics(backend)
                 attachment = metrics
                 return metrics
             }
@@ -48,6 +62,16 @@ struct ObservedWait {
         case timedOut = "timed_out"
         case cancelled
         case failed
+
+        init(_ error: LockError) {
+            switch error {
+            case .timedOut: self = .timedOut
+            case .cancelled: self = .cancelled
+            // A shutdown ends waits on purpose, so it is not a failure that should raise an alert.
+            case .session(let error) where error.code == .closed: self = .cancelled
+            default: self = .failed
+            }
+        }
     }
 
     private let span: LockSpan?
@@ -73,15 +97,9 @@ struct ObservedWait {
     }
 
     func ended(with error: LockError) {
-        span?.end(error)
+        span?.end(Outcome(error), error)
         #if MetricsSupport
-            switch error {
-            case .timedOut: record(.timedOut)
-            case .cancelled: record(.cancelled)
-            // A shutdown ends waits on purpose, so it is no failure that an alarm should report.
-            case .session(let error) where error.code == .closed: record(.cancelled)
-            default: record(.failed)
-            }
+            record(Outcome(error))
         #endif
     }
 

@@ -55,6 +55,54 @@
             }
         }
 
+        /// A backend that leaves meters to swift-metrics, which reports their totals to recorders.
+        private struct BackendWithoutMeters: MetricsFactory {
+            let metrics: TestMetrics
+
+            func makeCounter(label: String, dimensions: [(String, String)]) -> any CounterHandler {
+                metrics.makeCounter(label: label, dimensions: dimensions)
+            }
+
+            func makeRecorder(label: String, dimensions: [(String, String)], aggregate: Bool) -> any RecorderHandler {
+                metrics.makeRecorder(label: label, dimensions: dimensions, aggregate: aggregate)
+            }
+
+            func makeTimer(label: String, dimensions: [(String, String)]) -> any TimerHandler {
+                metrics.makeTimer(label: label, dimensions: dimensions)
+            }
+
+            func destroyCounter(_ handler: any CounterHandler) {}
+            func destroyRecorder(_ handler: any RecorderHandler) {}
+            func destroyTimer(_ handler: any TimerHandler) {}
+        }
+
+        @Test func gaugesAddUpTheClientsOfEachBackend() async throws {
+            let ensemble = MemoryEnsemble()
+            let (shared, separate) = (TestMetrics(), TestMetrics())
+            var leases: [Lease] = []
+            var clients: [ZooKeeperClient] = []
+            for metrics in [shared, separate, shared] {
+                let client = try await withMetricsFactory(BackendWithoutMeters(metrics: metrics)) {
+                    try await ensemble.connect()
+                }
+                // The lock is created outside the scope of the factory.
+                leases.append(try await client.lock("/lock-\(clients.count)").acquire())
+                clients.append(client)
+            }
+            func gauges(_ metrics: TestMetrics) throws -> [Double?] {
+                try ["zookeeper.clients.connected", "zookeeper.lock.held"].map {
+                    try metrics.expectRecorder($0).lastValue
+                }
+            }
+            #expect(try gauges(shared) == [2, 2])
+            #expect(try gauges(separate) == [1, 1])
+            await leases[2].release()
+            await clients[2].close()
+            #expect(try gauges(shared) == [1, 1])
+            #expect(try waits(separate, "acquired") == 1)
+            for lease in leases { await lease.release() }
+        }
+
         @Test func aWaitThatAShutdownEndsIsNoFailure() async throws {
             let metrics = TestMetrics()
             try await withMetricsFactory(metrics) {
