@@ -56,11 +56,11 @@ extension DistributedLock {
 }
 
 /// Returns what `acquire` returns; `nil` if it timed out.
-func unlessTimedOut<Held>(
+func unlessTimedOut<Held: Sendable>(
     _ acquire: () async throws(LockError) -> Held
 ) async throws(LockError) -> Held? {
     do throws(LockError) {
-        return try await acquire()
+        return try await LockSpan.expectingTimeout(acquire)
     } catch {
         if case .timedOut = error { return nil }
         throw error

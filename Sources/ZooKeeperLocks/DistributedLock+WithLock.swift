@@ -38,14 +38,7 @@ extension DistributedLock {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        let held: QueueEntrance.BodyLease
-        do throws(LockError) {
-            held = try await joinOrAcquire(timeout: .zero, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
-        }
-        return try await held.lease.run(body, in: held.scope, isolation: isolation)
+        try await withLockIfAvailable(timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
     func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> QueueEntrance.BodyLease {

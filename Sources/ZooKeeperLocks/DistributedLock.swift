@@ -11,8 +11,8 @@ public import ZooKeeper
 ///
 /// The lock is a value without state of its own, so any number of tasks may use it. Each acquire is a contender of its
 /// own, so tasks of one process exclude each other, too. With ``Options/fairness`` they can share one contender and
-/// take turns. A task that holds the lock and asks for it again waits for itself, unless the lock is
-/// ``Options/isReentrant``.
+/// take turns. Unless the lock is ``Options/isReentrant``, a body that requests its own lock again gets
+/// ``LockError/wouldDeadlock(_:_:)``, or times out if it passed a timeout.
 ///
 /// A free lock is taken in one round trip, by two requests that are sent together: one enters the queue, the other
 /// lists it. A client that takes the same lock again and again, and has had it to itself, saves the second request: the
@@ -58,7 +58,7 @@ public struct DistributedLock: Sendable {
         /// turn is limited instead: the znode stays, and the next turn begins with a larger token.
         public var maximumHold: Duration?
         /// Whether a `withLock` inside the body of another `withLock` of the same lock joins its lease, instead of
-        /// waiting for it for ever. Both locks need this option, the same path and the same client.
+        /// failing. Both locks need this option, the same path and the same client.
         ///
         /// The same applies to the two sides of a ``DistributedReadWriteLock`` and to the permits of a
         /// ``DistributedSemaphore``. A ``MultiLock`` and a ``StripedLock`` refuse this option.
@@ -149,6 +149,7 @@ public struct DistributedLock: Sendable {
     ///   - file: The file of the call, named in the log if the lease is dropped without a release.
     ///   - line: The line of the call, for the same.
     /// - Throws: ``LockError/timedOut(_:ahead:holder:)``; ``LockError/cancelled(_:)`` if the calling task is cancelled;
+    ///   ``LockError/wouldDeadlock(_:_:)`` if there is no timeout and the caller runs in a body that holds the lock;
     ///   ``LockError/session(_:)`` if ZooKeeper refuses, for example because a right is missing. In each case nothing
     ///   is left in the queue when this throws. Only if the connection is lost, or the server takes more than a second,
     ///   does the removal go on in the background.

@@ -86,7 +86,7 @@ public struct DistributedReadWriteLock: Sendable {
             file: String = #fileID,
             line: Int = #line
         ) async throws(LockError) -> Lease {
-            guard let outer = HeldLeases.lease(on: entrance) else {
+            guard let outer = enclosingLease else {
                 return try await entrance.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
             }
             try refuse(outer)
@@ -99,7 +99,7 @@ public struct DistributedReadWriteLock: Sendable {
 
         /// Takes the lock if it is free; otherwise returns `nil`. See ``DistributedLock/tryAcquire(file:line:)``.
         public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
-            if let outer = HeldLeases.lease(on: entrance) { try refuse(outer) }
+            if let outer = enclosingLease { try refuse(outer) }
             return try await entrance.tryAcquire(file: file, line: line)
         }
 
@@ -129,13 +129,10 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            let held: QueueEntrance.BodyLease
-            do throws(LockError) {
-                held = try await joinOrAcquire(timeout: .zero, onlyIfAvailable: true, file: file, line: line)
-            } catch {
-                if case .timedOut = error { return nil }
-                throw error
+            let held = try await unlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(timeout: .zero, onlyIfAvailable: true, file: file, line: line)
             }
+            guard let held else { return nil }
             return try await held.lease.run(body, in: held.scope, isolation: isolation)
         }
 
@@ -149,6 +146,13 @@ public struct DistributedReadWriteLock: Sendable {
                 // itself.
                 if let lease = try await tryAcquire(file: file, line: line) { return lease }
                 throw .timedOut(entrance.path, ahead: nil, holder: nil)
+            }
+        }
+
+        /// The innermost lease on either side of this lock whose body the current task runs in, or was started from.
+        private var enclosingLease: Lease? {
+            EnclosingLeases(of: entrance.client).leases(on: entrance.path).last {
+                $0.claim == .read || $0.claim == .write
             }
         }
 

@@ -19,11 +19,10 @@ public import ZooKeeper
 /// The first contender that waits watches the whole queue. Each one behind it watches only its predecessor, which tells
 /// it when it has been granted its own permits. So a release wakes the contenders that it lets in, and one more.
 ///
-/// A holder that asks for more permits waits, perhaps for itself. With ``DistributedLock/Options/isReentrant``, a
-/// `withPermits` inside the body of another one shares its permits, if they are enough. If they are not, it waits for
-/// more. It is refused with ``LockError/wouldDeadlock(_:_:)`` if there can never be so many beside those that the task
-/// holds, together with the bodies that it was started in. So it is without a timeout if somebody who needs some of
-/// those has asked in between: the two would wait for each other.
+/// A `withPermits` inside the body of another one waits for additional permits. With
+/// ``DistributedLock/Options/isReentrant``, it shares the outer permits instead if there are enough of them. A wait
+/// without a timeout throws ``LockError/wouldDeadlock(_:_:)`` if too few permits exist besides those that the task
+/// holds, or if a waiter ahead of it needs some of those permits, since the two would wait for each other.
 ///
 /// If permits are lost because a session ended, they are free again when the servers have noticed, a session timeout
 /// later. The ``Lease/fencingToken`` of permits tells leases apart, but does not fence, since valid holders overlap.
@@ -106,7 +105,10 @@ public struct DistributedSemaphore: Sendable {
     ) async throws(LockError) -> Lease {
         var entrance = try entrance(for: count)
         // A wait with a timeout ends by itself, so it is not refused for fear of a deadlock.
-        if timeout == nil, let held = scope?.heldPermits {
+        if timeout == nil,
+            let held = scope?.heldPermits
+                ?? HeldPermits(of: EnclosingLeases(of: client).awaitingCurrentTask.leases(on: path))
+        {
             var policy = entrance.policy
             policy.held = held
             entrance = QueueEntrance(entrance, policy: policy)
@@ -156,14 +158,7 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        let held: QueueEntrance.BodyLease
-        do throws(LockError) {
-            held = try await joinOrAcquire(count, timeout: .zero, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
-        }
-        return try await held.lease.run(body, in: held.scope, isolation: isolation)
+        try await withPermitsIfAvailable(count, timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
     func joinOrAcquire(

@@ -33,8 +33,8 @@ public indirect enum LockError: Error, Hashable, Sendable {
     case lost(NodePath, LossReason, token: FencingToken)
     /// The lock was already released. The caller has no right to go on.
     case released(NodePath)
-    /// The call did not wait, because it would have waited for itself: the calling task, or the one that started it,
-    /// holds the lock, or permits that somebody ahead waits for.
+    /// The call did not wait, because the wait could never end. The caller runs in a body that holds the lock, or that
+    /// holds permits which the call itself or a waiter ahead of it needs.
     case wouldDeadlock(NodePath, String)
     /// The path belongs to a semaphore of `found` permits, or to no semaphore (`nil`), instead of one with `expected`
     /// permits. Nothing is left in the queue. All programs that use a semaphore have to name the same number. To change
@@ -61,6 +61,8 @@ public struct Holder: Hashable, Sendable, CustomStringConvertible {
     public var node: NodePath
     /// The contender's record, if it has one and it could be read in time.
     public var owner: Owner?
+    /// Explains a timeout: the requested lock that the caller itself holds. It is not part of the holder's identity.
+    var lockHeldByCaller: NodePath?
 
     /// Creates a holder, for tests.
     public init(node: NodePath, owner: Owner?) {
@@ -69,6 +71,13 @@ public struct Holder: Hashable, Sendable, CustomStringConvertible {
     }
 
     package init(_ entry: QueueEntry) { self.init(node: entry.node, owner: entry.owner) }
+
+    public static func == (lhs: Holder, rhs: Holder) -> Bool { lhs.node == rhs.node && lhs.owner == rhs.owner }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(node)
+        hasher.combine(owner)
+    }
 
     public var description: String { ((owner.map { "\($0), " } ?? "") + node.string).plain }
 }
@@ -83,7 +92,7 @@ public enum LossReason: Hashable, Sendable {
     case nodeDeleted
     /// The lock was held for longer than ``DistributedLock/Options/maximumHold``.
     case heldTooLong
-    /// The client was closed while the lock was held.
+    /// The client was closed while the lock was held, or is about to close and waits only for the holder to stop.
     case clientClosed
     /// The session ended in another way, with this code.
     case sessionEnded(ZooKeeperError.Code)
@@ -105,6 +114,8 @@ extension LockError: CustomStringConvertible {
         case .timedOut(let path, let ahead, let holder):
             "lock \(path): not obtained in time; " + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not answer")
                 + (holder.map { "; held by \($0)" } ?? "")
+                + (holder?.lockHeldByCaller.map { "; the calling task itself holds \($0), so it waited for itself" }
+                    ?? "")
         case .cancelled(let path): "lock \(path): the wait was cancelled"
         case .lost(let path, let reason, let token): "lock \(path): lost (\(reason)) while held with token \(token)"
         case .released(let path): "lock \(path): already released"

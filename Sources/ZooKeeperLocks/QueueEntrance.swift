@@ -82,48 +82,41 @@ final class QueueEntrance: Sendable {
     func acquire(
         timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
-        let timeout = patience(timeout)
-        return try await wait(
-            for: try contender(timeout: timeout, onPosition: onPosition), within: timeout, file: file, line: line)
+        let plan = try WaitPlan(self, timeout: timeout)
+        return try await wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
     /// Has `contender` enter its queues, and waits for the lease.
-    func wait(
-        for contender: Contender, within timeout: Duration?, file: String, line: Int
-    ) async throws(LockError) -> Lease {
+    func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
         let wait = ObservedWait(self)
+        let endsWithService = plan.endsWithService
         await ServiceShutdown.whileObserved {
             await withTaskCancellationHandler {
-                await withUnsafeContinuation { contender.wait($0, within: timeout) }
+                await withUnsafeContinuation { contender.wait($0, within: plan.timeout) }
             } onCancel: {
                 contender.giveUp(.cancelled)
             }
         } onShutdown: {
-            if timeout != .zero { contender.giveUp(.shuttingDown) }
+            if endsWithService { contender.giveUp(.shuttingDown) }
         }
+        plan.end()
         if let lease = contender.lease(file: file, line: line) {
             wait.ended(with: lease, isHandover: contender.driver.hasWaited)
             return lease
         }
-        let error = await contender.error()
+        let error = plan.explaining(await contender.error())
         wait.ended(with: error)
         throw error
-    }
-
-    /// Returns how long to wait: not at all if the service of the calling task was asked to shut down.
-    func patience(_ timeout: Duration?) -> Duration? {
-        ServiceShutdown.hasBegun && timeout.map { $0 > .zero } ?? true ? .zero : timeout
     }
 
     /// Creates the contender for ``acquire(timeout:onPosition:file:line:)``. This is a function of its own because the
     /// frame of that method would otherwise have room for these variables during the whole wait.
     @inline(never) private func contender(
-        timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?
-    ) throws(LockError) -> Contender {
-        try check(timeout)
-        let onlyIfAvailable = timeout == .zero
+        _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
+    ) -> Contender {
+        let onlyIfAvailable = plan.timeout == .zero
         let driver = QueueDriver(self, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
-        return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable)
+        return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
     /// Returns the error for a caller that does not wait for others, but has waited in vain for the servers.
@@ -144,11 +137,8 @@ final class QueueEntrance: Sendable {
 
     /// See ``DistributedLock/tryAcquire(file:line:)``.
     func tryAcquire(file: String, line: Int) async throws(LockError) -> Lease? {
-        do throws(LockError) {
-            return try await acquire(timeout: .zero, onPosition: nil, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
+        try await unlessTimedOut { () async throws(LockError) in
+            try await acquire(timeout: .zero, onPosition: nil, file: file, line: line)
         }
     }
 }

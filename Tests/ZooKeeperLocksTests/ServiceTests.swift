@@ -58,7 +58,7 @@
                     // Who is asked to end may still take what is free, and does not wait for what is not.
                     try await client.lock("/free").withLock { _ in }
                     let error = await #expect(throws: LockError.self) { _ = try await lock.acquire() }
-                    guard case .timedOut? = error else { throw error ?? LockError.cancelled(lock.path) }
+                    #expect("\(error as Any)".contains("shutting down"))
                     await computing.release()
                 }
                 try held.checkHeld()

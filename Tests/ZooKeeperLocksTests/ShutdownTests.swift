@@ -222,13 +222,15 @@ import ZooKeeperTestKit
         #expect(idle.state == .closed)
     }
 
-    @Test func aCancelledShutdownClosesAtOnce() async throws {
+    @Test func cancelledShutdownReportsTheLossAndClosesAfterTheRelease() async throws {
         let client = try await MemoryEnsemble().connect()
         let lease = try await client.lock("/lock").acquire()
         let shutdown = await beginShutdown(of: client)
         await expectToGiveUp { _ = try await client.lock("/lock").acquire() }
         #expect(lease.isHeld)
         shutdown.cancel()
+        #expect(await first(of: lease.events) { _ in true } == .lost(.clientClosed))
+        await lease.release()
         await shutdown.value
         #expect(client.state == .closed)
         #expect(!lease.isHeld)

@@ -32,7 +32,7 @@ struct Options: ParsableArguments {
 
     @Option(
         help: .init(
-            "How long the servers keep the session of a worker that is silent (default: 3s, with --ensemble 6s, with --partition 2s, with --servers 10s).",
+            "How long the servers keep the session of a worker that is silent (default: 3s, with --ensemble 6s, with --partition 2s, with --servers 12s).",
             valueName: "duration"
         ),
         transform: Duration.init(argument:)

@@ -73,7 +73,7 @@ enum Servers: Sendable {
         case .embedded: .seconds(3)
         case .ensemble: .seconds(6)
         case .partitionable: Partition.sessionTimeouts.lowerBound
-        case .given: .seconds(10)
+        case .given: .seconds(12)
         }
     }
 

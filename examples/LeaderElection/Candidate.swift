@@ -27,7 +27,7 @@ struct Candidate: AsyncParsableCommand {
     @Option(
         help: .init("How long the servers wait for a silent leader.", valueName: "duration"),
         transform: Duration.init(argument:))
-    var sessionTimeout = Duration.seconds(10)
+    var sessionTimeout = Duration.seconds(12)
 
     @Option(
         help: .init("How often the leader does its work.", valueName: "duration"), transform: Duration.init(argument:))

@@ -46,7 +46,7 @@ final class SessionKeeper: Sendable {
         var refusals = 0
         /// Sessions that have ended but whose threads may still run.
         var ending: [Session] = []
-        var isShuttingDown = false
+        var shutdownStage: ShutdownStage?
     }
 
     let configuration: ZooKeeperClient.Configuration
@@ -174,16 +174,13 @@ final class SessionKeeper: Sendable {
     }
 
     func sessionChanged(_ session: Session, _ event: Session.Event) {
-        if event != .suspended, event != .shuttingDown { recallScout() }
+        if case .shuttingDown = event { return }
+        if event != .suspended { recallScout() }
         switch event {
         case .connected(let epoch):
-            if epoch == 1, session.timeout > configuration.sessionTimeout {
+            if epoch == 1, let warning = configuration.warning(aboutAgreedTimeout: session.timeout) {
                 logger.report(
-                    .warning,
-                    """
-                    the servers raised the session timeout, probably to their minimum of two ticks; the safety margins \
-                    of leases are then at their smallest
-                    """,
+                    .warning, "\(warning)",
                     metadata: [
                         "zookeeper.timeout.asked": "\(configuration.sessionTimeout)",
                         "zookeeper.timeout.agreed": "\(session.timeout)",

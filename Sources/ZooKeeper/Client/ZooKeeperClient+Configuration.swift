@@ -12,11 +12,12 @@ extension ZooKeeperClient {
         /// to 10 min.
         ///
         /// The servers adjust this to between 2 and 20 of their ticks: 4 s to 40 s with ticks of 2 s.
-        /// ``ZooKeeperClient/sessionTimeout`` is the result.
+        /// ``ZooKeeperClient/sessionTimeout`` is the result. Locks need at least four ticks; with fewer, a lease can
+        /// outlive its session. The default of 12 s is four ticks of a server that does not set `tickTime`.
         ///
         /// The client gives up a connection that is silent for two thirds of the session timeout. The last third is the
         /// time left to find another server.
-        public var sessionTimeout: Duration = .seconds(10)
+        public var sessionTimeout: Duration = .seconds(12)
 
         /// How long one request may take, including the wait for a connection; at most a day. After that, it fails with
         /// ``ZooKeeperError/Code/requestTimedOut``.
@@ -67,6 +68,19 @@ extension ZooKeeperClient {
             settings.stopMargin = stopMargin
             settings.leastForHolder = leastForHolder
             return settings
+        }
+
+        /// Returns a warning if the session timeout that the servers agreed to may be shorter than four ticks.
+        func warning(aboutAgreedTimeout agreed: Duration) -> String? {
+            let risk = "Leases need four ticks; with fewer, two clients can hold a lock at the same time."
+            if let tickTime {
+                guard agreed / 4 < tickTime else { return nil }
+                return "the session timeout is shorter than four ticks. \(risk) Set sessionTimeout, and the servers' "
+                    + "maxSessionTimeout, to at least \(tickTime.bounded * 4)."
+            }
+            guard agreed > sessionTimeout else { return nil }
+            return "the servers raised the session timeout, probably to their minimum of two ticks. \(risk) Set "
+                + "sessionTimeout to at least \(agreed * 2), or set tickTime if the servers' tick is shorter."
         }
 
         /// Checks the settings and parses ``servers``.

@@ -24,14 +24,31 @@ extension ZooKeeperClient {
         return data
     }
 
-    /// Ends the current session at the servers without telling this client: a second handle takes the session over and
-    /// is closed.
-    ///
-    /// For tests. The client finds out when it reconnects, as after any expiry.
+    /// Expires the current session at the servers, for tests. Returns when the client has reconnected and learned of
+    /// the expiry, and has cancelled the bodies of its holders.
+    package func expireSession() async throws(ZooKeeperError) {
+        let session = keeper.currentSession
+        let isEnded = Promise<Void>()
+        // The session reports its end to its observers before it closes the handle.
+        let waiting = Task {
+            _ = await session?.closed.valueUnlessCancelled()
+            isEnded.resolve(())
+        }
+        defer { waiting.cancel() }
+        try await endSessionAtServers()
+        // A client that cannot reconnect never finds out.
+        let timer = TimerThread.shared.schedule(at: .now + sessionTimeout) { isEnded.resolve(()) }
+        defer { TimerThread.shared.cancel(timer) }
+        _ = await isEnded.valueUnlessCancelled()
+        await bodyCancellations.waitUntilDelivered()
+    }
+
+    /// Ends the current session at the servers without notifying this client: a second handle takes the session over
+    /// and is closed.
     ///
     /// - Throws: ``ZooKeeperError`` if there is no session, if no second handle can be made, or if the ensemble does
     ///   not answer in time; `cancelled` if the calling task is cancelled.
-    package func expireSession() async throws(ZooKeeperError) {
+    private func endSessionAtServers() async throws(ZooKeeperError) {
         guard let session = keeper.currentSession, let bridge = session.carrier.bridge, let identity = bridge.identity
         else {
             throw ZooKeeperError(.sessionExpired, operation: "expire", detail: "there is no session")

@@ -1,44 +1,107 @@
 import Locking
+import Logging
 
 extension ZooKeeperClient {
-    /// Returns when the client is closed. If the calling task is cancelled, closes the client.
+    /// Returns when the client is closed.
     ///
-    /// A client works without this, too. Use it where each part of a program has a task that lives as long as the part
-    /// does. In a `ServiceGroup` that shuts down gracefully, this ends as after ``shutDown()``.
+    /// A client also works without this method. Use it where each component of an application has a task that lives as
+    /// long as the component does. In a `ServiceGroup`, a graceful shutdown has the effect of ``shutDown()``.
+    ///
+    /// If the calling task is cancelled, the client stops its holders and then closes. Their leases are reported as
+    /// lost, which cancels their bodies, but the session stays open until those bodies have ended. Other clients
+    /// therefore do not acquire a lock while its holder is still stopping. The wait is limited to one
+    /// ``sessionTimeout``.
     public func run() async {
-        await withTaskCancellationHandler {
-            await ServiceShutdown.whileObserved {
-                await keeper.finished.value()
-            } onShutdown: { [self] in
-                Task { await shutDown() }
-            }
-        } onCancel: {
-            keeper.close()
+        await ServiceShutdown.whileObserved {
+            _ = await keeper.finished.valueUnlessCancelled()
+        } onShutdown: { [self] in
+            Task { await shutDown() }
         }
+        await stopHoldersAndClose()
     }
 
-    /// Closes the client after the holders of its locks have finished. Tasks that wait for a lock give up, and leaders
-    /// resign.
+    /// Closes the client after the holders of its locks have finished.
     ///
-    /// - Waits for a lock, permits, a leadership, a batch or a turn end with ``ZooKeeperError/Code/closed``. So does
-    ///   every later attempt.
-    /// - Bodies that run under a lock go on, and so do their requests. Bodies of leaders are cancelled.
-    /// - When all of them have ended and have released what they held, the session ends, and the client is closed. The
-    ///   next holders begin at once, instead of after the session timeout.
+    /// - Waits for a lock, permits, a leadership, a batch or a turn end with ``ZooKeeperError/Code/closed``, and so
+    ///   does every later attempt. Calls from inside a holder's body are exempt, so that the holder can finish.
+    /// - Bodies that run under a lock keep running, and their requests are served. Bodies of leaders are cancelled.
+    /// - When all holders have released their locks, the session ends and the client closes. The next holders begin
+    ///   immediately, instead of after the session timeout.
     ///
-    /// Cancel the calling task to close the client without waiting any longer. Bodies that still run are then cancelled
-    /// as after any other loss.
+    /// The wait has no time limit. If you cancel the calling task, the remaining holders are stopped as described for
+    /// ``run()``.
+    ///
+    /// When you call this method from a holder's body, it starts the shutdown and returns without waiting, because the
+    /// client cannot close until that body has ended.
     public func shutDown() async {
-        keeper.core.withLock { $0.isShuttingDown = true }
-        // A session that expires meanwhile is followed by another one.
-        var last: Session?
-        while !Task.isCancelled, let session = keeper.currentSession, session !== last {
-            await session.shutDown()
-            last = session
+        _ = beginShutdown(.draining)
+        if RunningBody.enclosing.contains(where: { $0.awaitsCurrentTask && $0.body.belongs(to: self) }) {
+            Task.detached { await self.shutDown() }
+            return
+        }
+        let reminder = TimerThread.shared.schedule(at: .now + sessionTimeout) { [logger = configuration.logger] in
+            logger.report(.warning, "the shutdown is still waiting for holders to release their locks")
+        }
+        // If the session expires in the meantime, the client opens another one, which has to be drained too.
+        var last: Promise<Void>?
+        while let drained = beginShutdown(.draining), drained !== last {
+            guard await drained.valueUnlessCancelled() != nil else { break }
+            last = drained
+        }
+        TimerThread.shared.cancel(reminder)
+        await stopHoldersAndClose()
+    }
+
+    /// Reports every lease as lost, waits at most one session timeout for the holders to stop, and closes the client.
+    /// Cancelling the calling task does not shorten the wait.
+    package func stopHoldersAndClose() async {
+        if state != .closed, let stopped = beginShutdown(.closing) {
+            let limit = sessionTimeout
+            let timer = TimerThread.shared.schedule(at: .now + limit) { [logger = configuration.logger] in
+                guard stopped.resolve(()) else { return }
+                logger.report(
+                    .error,
+                    "closing the client although a holder has not stopped; another client may now acquire its lock",
+                    metadata: ["zookeeper.waited": "\(limit)"])
+            }
+            await stopped.value()
+            TimerThread.shared.cancel(timer)
         }
         await close()
     }
 
-    /// Whether ``shutDown()`` was called.
-    package var isShuttingDown: Bool { keeper.core.withLock(\.isShuttingDown) }
+    /// Returns a promise that resolves when the current session has no holders left; `nil` if there is no session.
+    private func beginShutdown(_ stage: ShutdownStage) -> Promise<Void>? {
+        keeper.core.withLock { $0.shutdownStage = max($0.shutdownStage ?? stage, stage) }
+        return keeper.currentSession?.beginShutdown(stage)
+    }
+
+    /// Calls `handler` when a shutdown begins or the current session ends, or immediately if the client is closed.
+    ///
+    /// - Returns: A function that removes the handler.
+    package func onShutdownOrSessionEnd(_ handler: @escaping @Sendable () -> Void) -> () -> Void {
+        guard let session = keeper.currentSession else {
+            if state == .closed { handler() }
+            return {}
+        }
+        let (observer, link) = session.observe { event in
+            switch event {
+            case .shuttingDown, .ended: handler()
+            case .connected, .suspended: break
+            }
+        }
+        if case .ended = link { handler() }
+        return { session.removeObserver(observer) }
+    }
+
+    /// Whether a shutdown has begun, either gracefully or by stopping the holders.
+    package var isShuttingDown: Bool { keeper.core.withLock { $0.shutdownStage != nil } }
+
+    /// Returns whether the client's shutdown ends a wait.
+    ///
+    /// - Parameter isForHolder: Whether the wait is made from a holder's body, which a graceful shutdown lets finish.
+    package func shutdownEndsWait(isForHolder: Bool) -> Bool {
+        let stage = keeper.core.withLock(\.shutdownStage)
+        return stage == .closing || stage == .draining && !isForHolder
+    }
 }

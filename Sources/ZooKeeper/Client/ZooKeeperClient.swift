@@ -25,6 +25,7 @@ public final class ZooKeeperClient: Sendable {
     package let serverClock = ServerClock()
     /// What a module that builds on this one keeps with each client.
     package let attachment = Locked<(any Sendable)?>(nil)
+    package let bodyCancellations = BodyCancellations()
 
     private init(
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
@@ -80,19 +81,28 @@ public final class ZooKeeperClient: Sendable {
 
     /// Connects, runs `body` with the client, and closes the client in any case.
     ///
-    /// - Throws: what ``connect(_:)`` throws, or what `body` throws.
+    /// If a task that outlives `body` still holds a lock, the client stops that holder before it closes, as described
+    /// for ``run()``.
+    ///
+    /// - Throws: Any error thrown by ``connect(_:)`` or by `body`.
     public static func with<R>(
         _ configuration: Configuration,
         isolation: isolated (any Actor)? = #isolation,
         _ body: (ZooKeeperClient) async throws -> sending R
     ) async throws -> sending R {
-        let client = try await connect(configuration)
+        try await connect(configuration).closing(isolation: isolation, after: body)
+    }
+
+    /// Runs `body`, and then stops the remaining holders and closes the client, even if `body` throws.
+    package func closing<R>(
+        isolation: isolated (any Actor)?, after body: (ZooKeeperClient) async throws -> sending R
+    ) async throws -> sending R {
         do {
-            let result = try await body(client)
-            await client.close()
+            let result = try await body(self)
+            await stopHoldersAndClose()
             return result
         } catch {
-            await client.close()
+            await stopHoldersAndClose()
             throw error
         }
     }
@@ -106,7 +116,10 @@ public final class ZooKeeperClient: Sendable {
     ///
     /// Returns within seven seconds, when all threads of the client have ended, except for one that still looks up host
     /// names. You may call this any number of times, and from several tasks at once. Cancelling the calling task does
-    /// not cut it short. To let holders of locks finish first, use ``shutDown()``.
+    /// not cut it short.
+    ///
+    /// This method does not wait for holders, so another client may acquire a lock while its previous holder is still
+    /// stopping. Use ``shutDown()`` to let holders finish first.
     public func close() async {
         keeper.close()
         await keeper.finished.value()

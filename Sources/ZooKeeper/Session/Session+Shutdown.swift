@@ -1,52 +1,79 @@
 import Locking
 
-/// Ends a session only after its holders have finished. Contenders that still wait give up.
+/// How far the shutdown of a client has progressed.
+package enum ShutdownStage: Comparable, Sendable {
+    /// Waiters leave their queues, and holders may finish their work.
+    case draining
+    /// Holders have to stop. The session stays open only until they have.
+    case closing
+}
+
+/// Keeps a session open until its holders have finished.
 extension Session {
     struct Shutdown: Sendable {
+        var stage: ShutdownStage
         /// Resolves when nothing in the session is worth waiting for.
         let isOver = Promise<Void>()
-        /// Whether nothing was held when the shutdown last looked.
+        /// Whether nothing was held at the previous check.
         var heldNothing = false
     }
 
-    /// How long a shutdown waits for those that hold nothing any more, and only have to clean up.
-    private static let patience = Duration.seconds(1)
+    /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
+    private static let cleanupTimeout = Duration.seconds(1)
 
     /// Whether a shutdown has begun.
     package var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
 
-    /// Tells all observers that the client shuts down, and waits until those that delay it are gone.
+    /// Notifies all observers of a new stage of the shutdown.
     ///
-    /// Returns earlier if the calling task is cancelled, if the session ends, or if nothing was held for a second. What
-    /// is left then are znodes to remove, which takes a connection that there may not be. A clean-up that was announced
-    /// by ``cleanUpBegins()`` is waited for as long as writes succeed.
-    func shutDown() async {
-        let (shutdown, isFirst) = core.withLock { core in
-            if let shutdown = core.shutdown { return (shutdown, false) }
-            let shutdown = Shutdown()
+    /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or
+    ///   when nothing has been held for a second. In the last case only znodes remain to be deleted, which requires a
+    ///   connection that may not exist. A cleanup announced by ``cleanUpBegins()`` is awaited while writes succeed.
+    func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
+        let (isOver, previous) = core.withLock { core in
+            let previous = core.shutdown?.stage
+            var shutdown = core.shutdown ?? Shutdown(stage: stage)
+            shutdown.stage = max(shutdown.stage, stage)
             core.shutdown = shutdown
-            return (shutdown, true)
+            return (shutdown.isOver, previous)
         }
-        if case .ended = link { return }
-        if isFirst {
-            notify(.shuttingDown)
-            if core.withLock({ $0.delaying == 0 }) { shutdown.isOver.resolve(()) } else { checkForHolders() }
+        if case .ended = link {
+            isOver.resolve(())
+            return isOver
         }
-        _ = await shutdown.isOver.valueUnlessCancelled()
+        if previous.map({ $0 < stage }) ?? true { notify(.shuttingDown(stage)) }
+        guard previous == nil else { return isOver }
+        if core.withLock({ $0.delaying == 0 }) { isOver.resolve(()) } else { checkForHolders() }
+        return isOver
     }
 
-    /// Makes a shutdown wait for a clean-up of many znodes, until ``cleanUpEnds()``.
+    /// Makes a shutdown wait for the deletion of many znodes, until ``cleanUpEnds()``.
     package func cleanUpBegins() { core.withLock { $0.cleanUps += 1 } }
     package func cleanUpEnds() { core.withLock { $0.cleanUps -= 1 } }
 
+    /// Makes a shutdown wait for a holder that has lost its lease but may still be working. Its znodes keep other
+    /// clients out for as long as the session is alive.
+    ///
+    /// - Returns: The function to call, once, when the holder has stopped.
+    package func delayShutdownForStoppingHolder() -> @Sendable () -> Void {
+        core.withLock { $0.stoppingHolders += 1 }
+        let (observer, _) = observe(delaysShutdown: true) { _ in }
+        return { [self] in
+            core.withLock { $0.stoppingHolders -= 1 }
+            removeObserver(observer)
+        }
+    }
+
     private func checkForHolders() {
-        TimerThread.shared.schedule(at: .now + Self.patience) { [weak self] in
+        TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in
             guard let self else { return }
             let isOver = core.withLock { core -> Promise<Void>? in
-                let (heldNothing, holdsNothing) = (core.shutdown?.heldNothing ?? true, core.lease.holdings == 0)
+                if core.shutdown?.isOver.current != nil { return core.shutdown?.isOver }
+                let heldNothing = core.shutdown?.heldNothing ?? true
+                let holdsNothing = core.lease.holdings == 0 && core.stoppingHolders == 0
                 core.shutdown?.heldNothing = holdsNothing
                 let lastWrite = core.lease.clock.proofs.last?.end
-                let isCleaningUp = core.cleanUps > 0 && lastWrite.map { $0 + Self.patience > .now } ?? false
+                let isCleaningUp = core.cleanUps > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
                 return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.isOver : nil
             }
             if let isOver { isOver.resolve(()) } else { checkForHolders() }
@@ -56,5 +83,6 @@ extension Session {
 
 extension RequestFailure {
     package static let shuttingDown = RequestFailure(
-        .closed, wasNeverSent: true, detail: "shutting down: nobody waits in a queue any more")
+        .closed, wasNeverSent: true,
+        detail: "the service or its client is shutting down, so the call does not wait; retry on another instance")
 }

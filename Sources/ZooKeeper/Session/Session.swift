@@ -11,8 +11,8 @@ package final class Session: Sendable {
         /// The session is connected, for the `epoch`th time.
         case connected(epoch: UInt64)
         case suspended
-        /// The client shuts down. Contenders that wait give up; holders may finish. See ``shutDown()``.
-        case shuttingDown
+        /// The client's shutdown has reached a new stage.
+        case shuttingDown(ShutdownStage)
         case ended(ZooKeeperError.Code)
     }
 
@@ -57,6 +57,8 @@ package final class Session: Sendable {
         var shutdown: Shutdown?
         /// The number of clean-ups that a shutdown waits for.
         var cleanUps = 0
+        /// The number of holders that have lost their lease but have not stopped yet.
+        var stoppingHolders = 0
         /// See ``Session/remains``.
         var remains: [NodePath: Set<String>] = [:]
     }
@@ -149,12 +151,12 @@ package final class Session: Sendable {
     package func observe(
         delaysShutdown: Bool = false, _ observer: @escaping @Sendable (Event) -> Void
     ) -> (ObserverID, Link) {
-        let (id, link, isShuttingDown) = core.withLock { core in
+        let (id, link, stage) = core.withLock { core in
             let key = core.observers.insert(Observer(tell: observer, delaysShutdown: delaysShutdown))
             if delaysShutdown { core.delaying += 1 }
-            return (ObserverID(key: key), core.link, core.shutdown != nil)
+            return (ObserverID(key: key), core.link, core.shutdown?.stage)
         }
-        if isShuttingDown { observer(.shuttingDown) }
+        if let stage { observer(.shuttingDown(stage)) }
         return (id, link)
     }
 

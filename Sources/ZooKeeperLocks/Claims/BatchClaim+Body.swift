@@ -28,6 +28,7 @@ extension BatchClaim {
 }
 
 extension ClaimedBatch: BodyRunner {
+    var client: ZooKeeperClient { recipe.client }
     var endsWithService: Bool { false }
 
     /// Returns the error for the first item that was lost with the batch.
@@ -42,8 +43,6 @@ extension ClaimedBatch: BodyRunner {
             return .lost(claimed[first].paths.claim, loss, token: items[first].fencingToken)
         }
     }
-
-    func start(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> { start() }
 
     func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
         BodyStopID(lossHandler: onLoss { _ in stop() })

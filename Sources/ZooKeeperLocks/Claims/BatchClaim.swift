@@ -129,12 +129,17 @@ public struct BatchClaim: Sendable {
             }
             batch.keep()
             // A shutdown that began in the meantime would wait for the whole batch.
-            guard !client.isShuttingDown else {
+            guard !isEndedByShutdown else {
                 await batch.giveBack()
                 return .failure(.shuttingDown)
             }
             return .success(batch)
         }
+    }
+
+    /// Whether the client's shutdown rejects a claim of the current task.
+    private var isEndedByShutdown: Bool {
+        client.shutdownEndsWait(isForHolder: RunningBody.enclosing.contains { $0.body.belongs(to: client) })
     }
 
     private func error(_ failure: RequestFailure) -> LockError {
@@ -153,7 +158,7 @@ public struct BatchClaim: Sendable {
         defer { TimerThread.shared.cancel(timer) }
         switch await session.valueUnlessCancelled() {
         case .success(let session):
-            guard !session.isShuttingDown else {
+            guard !isEndedByShutdown else {
                 throw .session(RequestFailure.shuttingDown.error(operation: "batch claim", path: path))
             }
             return session

@@ -31,7 +31,8 @@ extension ClaimedBatch {
         switch event {
         case .connected: tell(.restored)
         case .suspended: tell(.suspended)
-        case .shuttingDown: break
+        case .shuttingDown(.draining): break
+        case .shuttingDown(.closing): endEarly(.clientClosed)
         case .ended(let code): endEarly(LossReason(code))
         }
     }
@@ -81,6 +82,7 @@ extension ClaimedBatch {
 
     /// Tells everybody of the loss of the batch, and gives its items to others when the lease is over.
     private func lost(_ loss: Tenure<ClaimEvent>.Loss) {
+        onRelease(session.delayShutdownForStoppingHolder())
         letGo()
         loss.tell()
         cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeRest() }
@@ -94,6 +96,7 @@ extension ClaimedBatch {
             return core.rest
         }
         ClaimRemoval.start(rest.map { removal(of: $0, cleanly: false) })
+        _ = endTenure()
         return rest.count
     }
 

@@ -60,17 +60,20 @@ final class Contender: Sendable {
     let entrance: QueueEntrance
     let driver: any ContenderDriver
     private let onlyIfAvailable: Bool
+    /// Whether the contender keeps waiting during a graceful shutdown.
+    private let outlastsDraining: Bool
     /// Set for a contender that the tasks of a process share.
     private let onReport: (@Sendable (Report) -> Void)?
     let state = Locked(State())
 
     init(
-        _ entrance: QueueEntrance, driver: any ContenderDriver, onlyIfAvailable: Bool,
+        _ entrance: QueueEntrance, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
         onReport: (@Sendable (Report) -> Void)? = nil
     ) {
         self.entrance = entrance
         self.driver = driver
         self.onlyIfAvailable = onlyIfAvailable
+        self.outlastsDraining = outlastsDraining
         self.onReport = onReport
         driver.serve(self)
     }
@@ -116,11 +119,11 @@ final class Contender: Sendable {
         TimerThread.shared.schedule(at: .now + Self.patience) { [weak self] in self?.driver.endPatience() }
     }
 
-    /// Gives up the wait, since the client shuts down. A holder may finish, but no other task of the process follows
-    /// it.
-    func clientShutsDown() {
-        giveUp(.shuttingDown)
+    /// Ends the wait or the lease, as the stage of the client's shutdown requires.
+    func clientShutsDown(_ stage: ShutdownStage) {
+        if stage == .closing || !outlastsDraining { giveUp(.shuttingDown) }
         onReport?(.clientShutsDown)
+        if stage == .closing { driver.endLease(.clientClosed) }
     }
 
     /// Records the outcome. Only the first one counts.

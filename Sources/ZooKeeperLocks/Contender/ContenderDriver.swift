@@ -4,6 +4,9 @@ import ZooKeeper
 ///
 /// Every driver is a ``MachineDriver``, but a contender does not need to know for which machine.
 protocol ContenderDriver: AnyObject, Sendable {
+    /// The paths of the queues.
+    var paths: [NodePath] { get }
+
     /// Sets the contender that the driver works for.
     func serve(_ contender: Contender)
 

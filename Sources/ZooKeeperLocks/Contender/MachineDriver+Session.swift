@@ -95,7 +95,8 @@ extension MachineDriver {
     fileprivate func sessionChanged(_ event: Session.Event, of entry: Entry) {
         let isEarly = withCore { core in
             // A shutdown has to be known before the contender enters, or else it may be granted the lock at once.
-            guard core.entry === entry, core.earlyNews != nil, event != .shuttingDown else { return false }
+            if case .shuttingDown = event { return false }
+            guard core.entry === entry, core.earlyNews != nil else { return false }
             core.earlyNews?.append(event)
             return true
         }
@@ -110,7 +111,7 @@ extension MachineDriver {
         case .suspended:
             post(.suspended, of: entry)
             withCore(\.contender)?.happened(.suspended)
-        case .shuttingDown: withCore(\.contender)?.clientShutsDown()
+        case .shuttingDown(let stage): withCore(\.contender)?.clientShutsDown(stage)
         case .ended(let code): post(.sessionEnded(code), of: entry)
         }
     }

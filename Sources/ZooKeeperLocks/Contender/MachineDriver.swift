@@ -44,8 +44,6 @@ protocol MachineDriver: ContenderDriver {
     typealias Entry = SessionEntry<Self>
 
     var entrance: QueueEntrance { get }
-    /// The paths of the queues.
-    var paths: [NodePath] { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
 

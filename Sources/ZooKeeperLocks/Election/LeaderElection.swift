@@ -93,7 +93,7 @@ public struct LeaderElection: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await lock.withLock(timeout: timeout, isolation: isolation, file: file, line: line, body)
+        try await campaign(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
     /// Waits until this candidate leads. It leads until ``Lease/resign()``, or until the lease is lost; see
@@ -103,7 +103,9 @@ public struct LeaderElection: Sendable {
     public func campaign(
         timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease {
-        try await lock.acquire(timeout: timeout, file: file, line: line)
+        let lease = try await lock.acquire(timeout: timeout, file: file, line: line)
+        logTerm(of: lease)
+        return lease
     }
 
     /// Stands for election again and again, and runs `lead` whenever this candidate leads, until the calling task is
@@ -114,6 +116,9 @@ public struct LeaderElection: Sendable {
     /// cancelled, or the client or the task's service shuts down, `lead` is cancelled, too, and this method returns
     /// when `lead` has ended and the candidate has resigned.
     ///
+    /// After a term of less than a second, the candidate pauses before it stands again. The pause starts at 50 ms and
+    /// doubles with each consecutive short term, up to 5 s. The third short term in a row logs a warning.
+    ///
     /// - Throws: What `lead` throws, except what it throws because it was cancelled, and except a
     ///   ``LockError/lost(_:_:token:)`` of this election. ``LockError/session(_:)`` if it is useless to stand again:
     ///   rights are missing, or the client is closed.
@@ -123,33 +128,79 @@ public struct LeaderElection: Sendable {
         line: Int = #line,
         _ lead: (Lease) async throws -> Void
     ) async throws {
+        var backoff = TermBackoff()
         while !Task.isCancelled, !isShuttingDown {
+            var elected = ContinuousClock.now
             do {
-                try await lock.withLock(isolation: isolation, file: file, line: line) { lease in
-                    // Another candidate of this client may have resigned for the shutdown, and made room for this one.
-                    guard !isShuttingDown else { return }
-                    do {
-                        try await lead(lease)
-                    } catch  where lease.lossByNow() != nil {
-                        // Whatever `lead` throws on its way out says no more than that it was cancelled.
-                        reportLateError(error)
-                        throw CancellationError()
-                    }
-                }
+                let lease = try await campaign(file: file, line: line)
+                elected = .now
+                try await lease.run(
+                    { lease in
+                        // Another candidate of this client may have resigned for the shutdown, and made room for this
+                        // one.
+                        guard !isShuttingDown else { return }
+                        do {
+                            try await lead(lease)
+                        } catch  where lease.lossByNow() != nil {
+                            // Whatever `lead` throws on its way out says no more than that it was cancelled.
+                            reportLateError(error)
+                            throw CancellationError()
+                        }
+                    }, isolation: isolation)
             } catch LockError.lost(path, _, token: _) {
-                continue
+                // The candidate stands again.
             } catch  where (Task.isCancelled || isShuttingDown) && error.saysNoMoreThanCancelled {
                 return
             } catch LockError.session(let error) where error.code == .closed && isShuttingDown {
                 return
-            } catch LockError.timedOut(lock.path, _, _) where isShuttingDown {
-                // A candidate does not wait for others while its service shuts down.
-                return
             }
+            let pause = backoff.pause(afterTermOf: .now - elected)
+            if backoff.shouldWarn { warnOfShortTerms(backoff.shortTerms, pause: pause) }
+            if pause > .zero { await wait(for: pause) }
+        }
+    }
+
+    /// Returns after `pause`, or earlier if the task is cancelled, a shutdown begins or the session ends.
+    private func wait(for pause: Duration) async {
+        let isOver = Promise<Void>()
+        let timer = TimerThread.shared.schedule(at: .now + pause) { isOver.resolve(()) }
+        defer { TimerThread.shared.cancel(timer) }
+        let stopObserving = client.onShutdownOrSessionEnd { isOver.resolve(()) }
+        defer { stopObserving() }
+        await ServiceShutdown.whileObserved {
+            _ = await isOver.valueUnlessCancelled()
+        } onShutdown: {
+            isOver.resolve(())
         }
     }
 
     private var isShuttingDown: Bool { client.isShuttingDown || ServiceShutdown.hasBegun }
+
+    // MARK: Logging
+
+    private func logTerm(of lease: Lease) {
+        let logger = client.configuration.logger
+        let metadata: Logger.Metadata = [
+            "zookeeper.lock.path": "\(path)", "zookeeper.lock.token": "\(lease.fencingToken)",
+        ]
+        logger.report(.info, "became the leader", metadata: metadata)
+        _ = lease.holder.onLoss { reason in
+            logger.report(.warning, "lost the leadership (\(reason))", metadata: metadata)
+        }
+        lease.holder.onRelease { [weak holder = lease.holder] in
+            if holder?.withTenure(\.loss) == nil { logger.report(.info, "resigned as the leader", metadata: metadata) }
+        }
+    }
+
+    private func warnOfShortTerms(_ count: Int, pause: Duration) {
+        client.configuration.logger.report(
+            .warning,
+            "leadership keeps ending within a second, so the candidate backs off; check why the leader's work returns",
+            metadata: [
+                "zookeeper.lock.path": "\(path)", "zookeeper.election.short-terms": "\(count)",
+                "zookeeper.election.pause": "\(pause)",
+            ])
+    }
 
     private func reportLateError(_ error: any Error) {
         if case LockError.lost(path, _, _) = error { return }

@@ -4,13 +4,11 @@ import ZooKeeper
 /// claimed batch.
 protocol BodyRunner: AnyObject, Sendable {
     var path: NodePath { get }
+    var client: ZooKeeperClient { get }
 
     /// Returns the error to throw if what is held was lost, even if nobody has been told yet. Records how far the body
     /// has come.
     func lossError(_ stage: BodyStage) -> LockError?
-
-    /// Starts the body's task with the task-local values that it needs.
-    func start(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error>
 
     /// Calls `stop` when the body has to end before it returns by itself, because what is held is lost. Returns an ID
     /// for ``forgetStop(_:)``.
@@ -45,9 +43,11 @@ extension BodyRunner {
     /// The body runs on the caller's actor, in a task of its own. The task is cancelled when what is held is lost.
     ///
     /// - Parameter scope: The scope of a reentrant lock, which nested calls may join.
+    /// - Parameter keys: The keys of a striped lock, whose stripes nested calls may join.
     func run<R>(
         _ body: (Self) async throws -> sending R,
         in scope: ReentrantScope? = nil,
+        holding keys: HeldKeys? = nil,
         isolation: isolated (any Actor)?
     ) async throws -> sending R {
         // The task is awaited on every path, so the body does not outlive this call.
@@ -56,14 +56,18 @@ extension BodyRunner {
             var hasBegun = false
             var lost: LockError?
             let span = LockSpan("zookeeper.lock.hold", path)
+            let running = RunningBody(holding: keys ?? self, through: client)
+            let stop = stopWhenOver { running.cancel() }
             func begin(_ task: () -> Task<Void, any Error>) -> Task<Void, any Error> {
-                func inScope() -> Task<Void, any Error> { start { ReentrantScope.start(in: scope, task) } }
+                func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
             }
             let task = begin {
                 Task {
                     // Captured so that the task runs on the caller's actor.
                     _ = isolation
+                    running.begin()
+                    defer { running.end() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
                     lost = lossError(.running)
@@ -74,14 +78,12 @@ extension BodyRunner {
                     result = try await body(self)
                 }
             }
-            // Cancellation handlers are the user's code, and must not block a thread of the client.
-            let stop = stopWhenOver { DetachedThread.start("zk-stop") { task.cancel() } }
             let ended = await withTaskCancellationHandler {
                 if endsWithService {
                     await ServiceShutdown.whileObserved {
                         _ = await task.result
                     } onShutdown: {
-                        DetachedThread.start("zk-stop") { task.cancel() }
+                        running.cancel()
                     }
                 }
                 return await task.result
@@ -112,14 +114,7 @@ extension Lease: BodyRunner {
         lossByNow(stage).map { .lost(path, $0, token: fencingToken) }
     }
 
-    /// Starts the body's task. The body of a read/write lock has to know that it holds this lease, since another
-    /// request for the same lock may have to wait for the body itself.
-    func start(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> {
-        switch contender.entrance.policy.claim {
-        case .read, .write: HeldLeases.$current.withValue(HeldLeases.stillHeld + [self], operation: start)
-        case .exclusive, .permits: start()
-        }
-    }
+    var client: ZooKeeperClient { contender.client }
 
     func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
         let handler = holder.onLoss { [weak holder, origin, isNested] _ in
@@ -128,7 +123,7 @@ extension Lease: BodyRunner {
             if !isNested { holder?.watchOverrun(origin: origin) }
         }
         guard contender.options.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
-        let observer = contender.session?.observe { if case .shuttingDown = $0 { stop() } }
+        let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { stop() } }
         return BodyStopID(lossHandler: handler, observer: observer?.0)
     }
 

@@ -20,6 +20,7 @@ protocol LeaseHolder: Tenured where Event == LeaseEvent {
 extension LeaseHolder {
     /// Tells everybody of a loss, and releases what is left of the lock when the lease is over.
     func lost(_ reason: LossReason) {
+        if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
         tellLoss(reason)
         cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() }
     }

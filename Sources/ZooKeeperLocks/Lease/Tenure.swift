@@ -16,6 +16,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
     private(set) var lastingEvent: Event?
     private var streams: [Int: Stream] = [:]
     private var lossHandlers: [Int: LossHandler] = [:]
+    private var releaseHandlers: [@Sendable () -> Void] = []
     private var lastKey = 0
     private var timers: [TimerThread.ID] = []
     /// Set while somebody holds, until the loss or the release, whichever comes first.
@@ -47,6 +48,12 @@ struct Tenure<Event: TenureEvent>: Sendable {
     }
 
     mutating func removeLossHandler(_ key: Int) -> LossHandler? { lossHandlers.removeValue(forKey: key) }
+
+    /// Adds a handler for the release. Returns `false` if the release has already happened.
+    mutating func addReleaseHandler(_ handler: @escaping @Sendable () -> Void) -> Bool {
+        if !isReleased { releaseHandlers.append(handler) }
+        return !isReleased
+    }
 
     /// Returns the streams that `event` has to be sent to.
     mutating func note(_ event: Event) -> [Stream] {
@@ -83,15 +90,22 @@ struct Tenure<Event: TenureEvent>: Sendable {
         return Loss(reason: reason, streams: Array(streams.values), handlers: Array(lossHandlers.values), hold: hold)
     }
 
-    /// Records the release. Returns the streams to finish, the timers to cancel and the hold that ends, or `nil` if the
-    /// release was recorded before.
-    mutating func release() -> (streams: [Stream], timers: [TimerThread.ID], hold: ObservedHold?)? {
+    /// What has to be finished, cancelled or called after a release.
+    struct Release: Sendable {
+        var streams: [Stream] = []
+        var timers: [TimerThread.ID] = []
+        var handlers: [@Sendable () -> Void] = []
+        var hold: ObservedHold?
+    }
+
+    /// Records the release. Returns `nil` if it was recorded before.
+    mutating func release() -> Release? {
         guard !isReleased else { return nil }
         isReleased = true
         defer { hold = nil }
-        guard !streams.isEmpty || !timers.isEmpty else { return ([], [], hold) }
-        defer { (streams, timers) = ([:], []) }
-        return (Array(streams.values), timers, hold)
+        guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return Release(hold: hold) }
+        defer { (streams, timers, releaseHandlers) = ([:], [], []) }
+        return Release(streams: Array(streams.values), timers: timers, handlers: releaseHandlers, hold: hold)
     }
 
     /// Keeps a timer until the release. Returns `false` if the release has already happened.

@@ -37,6 +37,11 @@ extension Tenured {
         _ = handler
     }
 
+    /// Calls `handler` once when the holder releases, or immediately if it already has.
+    func onRelease(_ handler: @escaping @Sendable () -> Void) {
+        if !withTenure({ $0.addReleaseHandler(handler) }) { handler() }
+    }
+
     /// Returns a stream of the events from now on, which ends with the tenure.
     func events() -> AsyncStream<Event> {
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self)
@@ -59,10 +64,11 @@ extension Tenured {
     ///
     /// - Returns: `false` if the tenure was released before.
     func endTenure() -> Bool {
-        guard let (streams, timers, hold) = withTenure({ $0.release() }) else { return false }
-        hold?.ended()
-        for timer in timers { TimerThread.shared.cancel(timer) }
-        for stream in streams { stream.finish() }
+        guard let release = withTenure({ $0.release() }) else { return false }
+        release.hold?.ended()
+        for timer in release.timers { TimerThread.shared.cancel(timer) }
+        for stream in release.streams { stream.finish() }
+        for handler in release.handlers { handler() }
         return true
     }
 

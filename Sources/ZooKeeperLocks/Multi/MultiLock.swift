@@ -16,8 +16,8 @@ public import ZooKeeper
 /// as with any other.
 ///
 /// There is no deadlock as long as each task takes all locks that it needs *in one go, while it holds nothing*. So a
-/// multi-lock does not join an existing lease. It is not reentrant: a task that asks for it while holding one of the
-/// locks waits for itself.
+/// multi-lock does not join an existing lease. It is not reentrant: a body that requests it while holding one of the
+/// locks gets ``LockError/wouldDeadlock(_:_:)``, or times out if it passed a timeout.
 ///
 /// All znodes of the lease have the same ``Lease/fencingToken``, the number of the transaction. In each queue it is
 /// larger than the token of every earlier holder. If one of the locks is lost, the whole lease is lost.
@@ -117,19 +117,15 @@ public struct MultiLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        let timeout = entrance.patience(timeout)
-        return try await entrance.wait(
-            for: try contender(timeout: timeout, onPosition: onPosition), within: timeout, file: file, line: line)
+        let plan = try WaitPlan(entrance, paths: paths, timeout: timeout)
+        return try await entrance.wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
-    private func contender(
-        timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?
-    ) throws(LockError) -> Contender {
-        try entrance.check(timeout)
-        let onlyIfAvailable = timeout == .zero
+    private func contender(_ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?) -> Contender {
+        let onlyIfAvailable = plan.timeout == .zero
         let driver = MultiLockDriver(
             entrance, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
-        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable)
+        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
     /// Takes all locks if all of them are free; otherwise returns `nil`. Waits for no other contender, only for the
@@ -138,12 +134,7 @@ public struct MultiLock: Sendable {
     /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, and ``LockError/session(_:)`` if there is no
     ///   answer within the client's request timeout.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
-        do throws(LockError) {
-            return try await acquire(timeout: .zero, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
-        }
+        try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
     /// Runs `body` while holding all locks. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` in

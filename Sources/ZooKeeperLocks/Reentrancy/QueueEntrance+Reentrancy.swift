@@ -36,7 +36,7 @@ extension QueueEntrance {
     }
 
     /// - Returns: `nil` if the scope has ended in the meantime.
-    private func join(
+    func join(
         _ outer: ReentrantScope, until deadline: ContinuousClock.Instant?, file: String, line: Int
     ) async throws(LockError) -> BodyLease? {
         guard let lease = outer.lease else { return nil }

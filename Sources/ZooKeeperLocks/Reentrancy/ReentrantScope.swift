@@ -127,19 +127,7 @@ final class ReentrantScope: Sendable {
     /// The permits that the running task has by this scope and those around it; `nil` if it has none. A lease that
     /// several scopes share counts once.
     var heldPermits: HeldPermits? {
-        var held: [ObjectIdentifier: Int] = [:]
-        var last: SequenceNumber?
-        var scope: ReentrantScope? = self
-        while let current = scope {
-            if let lease = current.lease, case .permits(let count) = lease.claim,
-                let number = SequenceNumber(ofName: String(lease.node.name))
-            {
-                held[ObjectIdentifier(lease.contender)] = count
-                if last?.precedes(number) ?? true { last = number }
-            }
-            scope = current.around
-        }
-        return last.map { HeldPermits(permits: held.values.reduce(0, +), last: $0) }
+        HeldPermits(of: sequence(first: self, next: \.around).compactMap(\.lease))
     }
 
     // MARK: Coming in

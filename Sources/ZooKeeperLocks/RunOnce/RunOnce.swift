@@ -97,8 +97,8 @@ public struct RunOnce: Sendable {
     /// Returns the valid result if there is one; otherwise waits for it, or computes it here.
     ///
     /// `compute` runs on the caller's actor, in a task of its own that is cancelled if the lease is lost. If somebody
-    /// invalidates the result in the meantime, `compute` runs again. It must not ask for the same result: it would wait
-    /// for itself.
+    /// invalidates the result in the meantime, `compute` runs again. If `compute` requests the same result, that call
+    /// throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
     ///
     /// The call survives lost connections and servers that do not answer, as the wait for a lock does. The result is
     /// stored in the znode `result` below the path. If that znode has data of another program, it is not overwritten:

@@ -41,7 +41,10 @@ extension StripedLock {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        guard let lease = try await tryAcquire(keys, timeout: timeout, file: file, line: line) else { return nil }
-        return try await lease.run(body, isolation: isolation)
+        let held = try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
+        }
+        guard let held else { return nil }
+        return try await held.run(body, isolation: isolation)
     }
 }

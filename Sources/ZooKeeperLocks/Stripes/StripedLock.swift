@@ -16,8 +16,12 @@ public import ZooKeeper
 /// Each stripe is a lock of its own, such as `<path>/stripe-00007`.
 ///
 /// Several keys are locked together, as a ``MultiLock`` does with several locks: all or none, in one transaction,
-/// without deadlocks. The same condition applies: a task that holds one key and asks for another may wait for itself,
-/// since both may belong to one stripe.
+/// without deadlocks, provided that each task acquires all of its keys in one call.
+///
+/// If a body requests other keys whose stripes it already holds, the nested `withLock` joins the outer lease and has
+/// the same fencing token. Child tasks of the body join one at a time. Calls without a body and calls with a timeout of
+/// zero never join. A request for a key that the body holds, or for a mix of held and other stripes, throws
+/// ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
 public struct StripedLock: Sendable {
     /// The settings of each stripe; the same as those of a lock.
     public typealias Options = DistributedLock.Options
@@ -136,12 +140,7 @@ public struct StripedLock: Sendable {
     public func tryAcquire(
         _ keys: [String], file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
-        do throws(LockError) {
-            return try await acquire(keys, timeout: .zero, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
-        }
+        try await tryAcquire(keys, timeout: .zero, file: file, line: line)
     }
 
     /// Runs `body` while holding the stripe of `key`. Works like
@@ -184,8 +183,7 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        let lease = try await acquire(keys, timeout: timeout, file: file, line: line)
-        return try await lease.run(body, isolation: isolation)
+        try await joinOrAcquire(keys, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding the stripes of all `keys` if all of them are free; otherwise returns `nil` without
@@ -199,8 +197,24 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        guard let lease = try await tryAcquire(keys, file: file, line: line) else { return nil }
-        return try await lease.run(body, isolation: isolation)
+        try await withLocksIfAvailable(keys, timeout: .zero, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Joins the lease of an enclosing body if that covers the stripes of `keys`; otherwise acquires the stripes.
+    func joinOrAcquire(
+        _ keys: [String], timeout: Duration?, file: String, line: Int
+    ) async throws(LockError) -> HeldKeys {
+        let begin = ContinuousClock.now
+        let enclosing = HeldKeys.enclosing(in: self)
+        // The layout cannot change while a stripe is held.
+        if let held = enclosing.last { _ = transition?.learn(held.layout, after: current) }
+        if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),
+            outer.layout == current, let joined = try await outer.join(keys, timeout: timeout, file: file, line: line)
+        {
+            return joined
+        }
+        let lease = try await acquire(keys, timeout: timeout?.rest(since: begin), file: file, line: line)
+        return HeldKeys(keys, at: path, layout: current, lease: lease)
     }
 }
 

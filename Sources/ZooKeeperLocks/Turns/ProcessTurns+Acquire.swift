@@ -24,7 +24,7 @@ extension ProcessTurns {
             return lease
         }
         do throws(LockError) {
-            let lease = try await wait(share, entrance, entrance.patience(timeout), onPosition, file, line)
+            let lease = try await wait(share, entrance, timeout, onPosition, file, line)
             observed.ended(with: lease, isHandover: true)
             return lease
         } catch {
@@ -37,11 +37,8 @@ extension ProcessTurns {
     @inline(never) func tryAcquire(
         _ share: Share, _ entrance: QueueEntrance, file: String, line: Int
     ) async throws(LockError) -> Lease? {
-        do throws(LockError) {
-            return try await acquire(share, entrance, timeout: .zero, onPosition: nil, file: file, line: line)
-        } catch {
-            if case .timedOut = error { return nil }
-            throw error
+        try await unlessTimedOut { () async throws(LockError) in
+            try await acquire(share, entrance, timeout: .zero, onPosition: nil, file: file, line: line)
         }
     }
 
@@ -49,10 +46,25 @@ extension ProcessTurns {
         _ share: Share, _ entrance: QueueEntrance, _ timeout: Duration?,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
-        let waiter = TurnWaiter(maximumHold: entrance.options.maximumHold, onPosition: onPosition)
+        let plan = try WaitPlan(entrance, timeout: timeout)
+        defer { plan.end() }
+        do throws(LockError) {
+            return try await wait(share, entrance, following: plan, onPosition, file, line)
+        } catch {
+            throw plan.explaining(error)
+        }
+    }
+
+    private func wait(
+        _ share: Share, _ entrance: QueueEntrance, following plan: WaitPlan,
+        _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
+    ) async throws(LockError) -> Lease {
+        if entrance.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
+        let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
+        let waiter = TurnWaiter(
+            maximumHold: entrance.options.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
         if let ahead = ask(waiter, mayWait: timeout != .zero, for: share) {
-            throw entrance.client.isShuttingDown
-                ? error(.shuttingDown) : .timedOut(entrance.path, ahead: ahead, holder: nil)
+            throw .timedOut(entrance.path, ahead: ahead, holder: nil)
         }
         if let limit = timeout == .zero ? entrance.client.configuration.requestTimeout : timeout {
             let due = ContinuousClock.now + limit.bounded
@@ -68,7 +80,7 @@ extension ProcessTurns {
                 leave(waiter, .cancelled)
             }
         } onShutdown: { [self] in
-            if timeout != .zero { leave(waiter, .shuttingDown) }
+            if endsWithService { leave(waiter, .shuttingDown) }
         }
         switch waiter.outcome {
         case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)

@@ -86,7 +86,10 @@ extension ProcessTurns {
         let driver = QueueDriver(entrance, onlyIfAvailable: onlyIfAvailable, takesTurns: true) { [self] in
             positionTold(node, $0)
         }
-        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable) { [self] in told(node, $0) }
+        // During a graceful shutdown the contender waits for as long as any task in the line does.
+        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: true) {
+            [self] in told(node, $0)
+        }
     }
 
     private func wake(at due: Duration) {

@@ -93,10 +93,14 @@ final class ProcessTurns: Sendable {
             }
             if let departure = waiter.waits(with: ticket) { leave(waiter, ticket, departure) }
             // The tasks in the line are told when a shutdown begins. A task that joins later finds out here.
-            if entrance.client.isShuttingDown { leave(waiter, .shuttingDown) }
+            leaveIfShuttingDown(waiter)
         case .refused(let ahead): return ahead
         }
         return nil
+    }
+
+    private func leaveIfShuttingDown(_ waiter: TurnWaiter) {
+        if entrance.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { leave(waiter, .shuttingDown) }
     }
 
     func leave(_ waiter: TurnWaiter, _ departure: QueueMachine.Departure) {
@@ -148,7 +152,7 @@ final class ProcessTurns: Sendable {
         case .happened(let event): happened(event, node)
         case .clientShutsDown:
             step { $0.machine.revoked(node) }
-            for waiter in state.withLock(\.machine.line.waiting) { leave(waiter, .shuttingDown) }
+            for waiter in state.withLock(\.machine.line.waiting) { leaveIfShuttingDown(waiter) }
         case .concluded(.granted(let grant)):
             guard let contender = state.withLock({ $0.contenders[node] }) else { return }
             let work = state.withLock { state in

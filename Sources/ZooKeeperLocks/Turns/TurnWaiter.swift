@@ -20,10 +20,13 @@ final class TurnWaiter: Sendable {
     }
 
     let onPosition: (@Sendable (QueuePosition) -> Void)?
+    /// Whether the task runs in a holder's body, and so keeps waiting during a graceful shutdown.
+    let isForHolder: Bool
     private let maximumHold: Duration?
     private let state = Locked(State())
 
-    init(maximumHold: Duration? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?) {
+    init(maximumHold: Duration? = nil, isForHolder: Bool = false, onPosition: (@Sendable (QueuePosition) -> Void)?) {
+        self.isForHolder = isForHolder
         self.maximumHold = maximumHold
         self.onPosition = onPosition
     }

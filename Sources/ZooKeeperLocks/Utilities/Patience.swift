@@ -37,7 +37,7 @@ enum Patience: Sendable {
                 switch self {
                 case .oneAnswer: throw .session(error)
                 case .until, .unlimited:
-                    guard ServiceShutdown.hasBegun else { break }
+                    guard ServiceShutdown.hasBegun, RunningBody.enclosing.isEmpty else { break }
                     throw .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
                 case .whileHeld: break
                 }

@@ -3,11 +3,32 @@
     import TestSupport
     import Testing
     import Tracing
+    import ZooKeeper
     import ZooKeeperLocks
     import ZooKeeperTestKit
 
     @Suite(.light) struct TracingTests {
         private struct OwnError: Error {}
+
+        @Test func unavailableLockIsAnErrorOnlyIfTheCallThrows() async throws {
+            let tracer = InMemoryTracer()
+            try await MemoryEnsemble().with { client in
+                let (lock, both) = (try client.lock("/lock"), try client.multiLock(["/lock", "/other"]))
+                let held = try await lock.acquire()
+                try await withTracer(tracer) {
+                    #expect(try await lock.tryAcquire() == nil)
+                    #expect(try await lock.tryAcquire(timeout: .milliseconds(1)) == nil)
+                    #expect(try await lock.withLockIfAvailable { _ in true } == nil)
+                    #expect(try await both.tryAcquire() == nil)
+                    #expect(try await client.readWriteLock("/lock").readLock.withLockIfAvailable { _ in true } == nil)
+                    await #expect(throws: LockError.self) { try await lock.acquire(timeout: .milliseconds(1)) }
+                }
+                await held.release()
+            }
+            let spans = tracer.finishedSpans
+            #expect(spans.map { $0.status?.code == .error } == [false, false, false, false, false, true])
+            #expect(spans.allSatisfy { $0.attributes["zookeeper.lock.outcome"]?.toSpanAttribute() == "timed_out" })
+        }
 
         @Test func theWaitAndTheHoldAreSpansOfTheTaskThatAsks() async throws {
             let tracer = InMemoryTracer()

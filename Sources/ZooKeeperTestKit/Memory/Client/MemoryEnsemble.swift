@@ -123,7 +123,7 @@ public final class MemoryEnsemble: Sendable {
         try await connect(outside).close(afterCreating: root, acl: acl)
     }
 
-    /// Connects, runs `body` with the client, and closes the client in any case.
+    /// Connects, runs `body` with the client, and closes the client in any case, as `ZooKeeperClient.with` does.
     ///
     /// - Throws: what ``connect(_:)`` throws, or what `body` throws.
     public func with<R>(
@@ -131,15 +131,7 @@ public final class MemoryEnsemble: Sendable {
         isolation: isolated (any Actor)? = #isolation,
         _ body: (ZooKeeperClient) async throws -> sending R
     ) async throws -> sending R {
-        let client = try await connect(configuration)
-        do {
-            let result = try await body(client)
-            await client.close()
-            return result
-        } catch {
-            await client.close()
-            throw error
-        }
+        try await connect(configuration).closing(isolation: isolation, after: body)
     }
 
     // MARK: Faults
@@ -147,8 +139,9 @@ public final class MemoryEnsemble: Sendable {
     /// Ends the current session of `client` at the servers, as if they had heard nothing from the client for the
     /// session timeout.
     ///
-    /// When this returns, the session's ephemeral znodes are gone. The client learns of the end a moment later or, if
-    /// it is disconnected, when it reconnects.
+    /// When this method returns, the session's ephemeral znodes have been deleted, the client's leases are lost, and the
+    /// bodies that run under them have been cancelled. After ``disconnect(_:)``, the client learns of the expiry only in
+    /// ``reconnect(_:)``.
     ///
     /// - Throws: `ZooKeeperError` with the code `sessionExpired` if the client has no session of this ensemble at the
     ///   moment.
@@ -196,5 +189,6 @@ public final class MemoryEnsemble: Sendable {
                 .sessionExpired, operation: operation,
                 detail: "this client has no session with this ensemble; wait until its state is connected")
         }
+        await client.bodyCancellations.waitUntilDelivered()
     }
 }

@@ -138,6 +138,9 @@ struct MemoryState {
         // either.
         lose(number)
         model.expire(session)
+        settle()
+        // Reconnecting in the same step delivers the expiry to the client before the test continues.
+        connect(number)
         return true
     }
 

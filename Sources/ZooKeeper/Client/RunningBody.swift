@@ -1,0 +1,118 @@
+import Locking
+
+/// The closure that a holder runs under a lock, a leadership, permits or a batch.
+///
+/// Calls made from the closure, or from tasks that it starts, find it through a task-local value. They use it to
+/// detect that they would wait for their own holder, and to keep waiting during a graceful shutdown.
+package final class RunningBody: Sendable {
+    /// A body that the current task runs in, or was started from.
+    package struct Enclosing: Sendable {
+        package let body: RunningBody
+        /// Whether the body cannot end before the current task does. That is true of the body's own task and of its
+        /// child tasks (`async let`, task groups), and false of a `Task { }`, which the body may or may not await.
+        package fileprivate(set) var awaitsCurrentTask: Bool
+    }
+
+    private struct Nesting: Sendable {
+        var innermost: RunningBody
+        /// The bodies around `innermost`, as seen from the task that started it.
+        var outer: [Enclosing]
+    }
+
+    private struct State {
+        /// `nil` once the body has ended, so that a task that outlives the body does not retain the lease or the client.
+        var holder: (any AnyObject & Sendable)?
+        var task: Task<Void, any Error>?
+        /// Where the body's task stores its binding of `nesting`; `nil` until the task begins.
+        var binding: TaskLocalBinding?
+        var isCancelled = false
+    }
+
+    @TaskLocal private static var nesting: Nesting?
+
+    private let cancellations: BodyCancellations
+    private let state: Locked<State>
+
+    /// - Parameter holder: What the body holds. The module that defines the recipes interprets it.
+    package init(holding holder: any AnyObject & Sendable, through client: ZooKeeperClient) {
+        cancellations = client.bodyCancellations
+        state = Locked(State(holder: holder))
+    }
+
+    /// The bodies around the current task that are still running, innermost last.
+    package static var enclosing: [Enclosing] {
+        guard let nesting else { return [] }
+        let isAwaited = nesting.innermost.state.withLock { $0.holder != nil && $0.binding == $nesting.binding }
+        return (nesting.outer + [Enclosing(body: nesting.innermost, awaitsCurrentTask: true)])
+            .filter { $0.body.holder != nil }
+            .map { Enclosing(body: $0.body, awaitsCurrentTask: $0.awaitsCurrentTask && isAwaited) }
+    }
+
+    /// What the body holds; `nil` once it has ended.
+    package var holder: (any AnyObject & Sendable)? { state.withLock(\.holder) }
+
+    package func belongs(to client: ZooKeeperClient) -> Bool { cancellations === client.bodyCancellations }
+
+    /// Creates the body's task with `makeTask`. The task must call ``begin()`` first and ``end()`` last.
+    package func start(_ makeTask: () -> Task<Void, any Error>) -> Task<Void, any Error> {
+        let task = Self.$nesting.withValue(Nesting(innermost: self, outer: Self.enclosing), operation: makeTask)
+        let isCancelled = state.withLock { state in
+            if state.holder != nil { state.task = task }
+            return state.isCancelled
+        }
+        if isCancelled { deliverCancellation(to: task) }
+        return task
+    }
+
+    package func begin() {
+        let binding = Self.$nesting.binding
+        state.withLock { $0.binding = binding }
+    }
+
+    package func end() {
+        // The references are released outside the lock, since a deinitializer may run.
+        let references = state.withLock { ($0.holder.take(), $0.task.take()) }
+        _ = references
+    }
+
+    /// Cancels the body's task, or arranges for ``start(_:)`` to cancel it. Never blocks.
+    package func cancel() {
+        let task = state.withLock { state -> Task<Void, any Error>? in
+            guard !state.isCancelled, state.holder != nil else { return nil }
+            state.isCancelled = true
+            cancellations.begin()
+            return state.task
+        }
+        if let task { deliverCancellation(to: task) }
+    }
+
+    private func deliverCancellation(to task: Task<Void, any Error>) {
+        // Cancellation handlers are application code, which must not block a thread of the client.
+        DetachedThread.start("zk-stop") { [cancellations] in
+            task.cancel()
+            cancellations.end()
+        }
+    }
+}
+
+/// Counts the cancellations of a client's bodies that were requested but have not reached their tasks yet.
+package final class BodyCancellations: Sendable {
+    private let state = Locked<(count: Int, delivered: Promise<Void>?)>((0, nil))
+
+    fileprivate func begin() {
+        state.withLock { $0 = ($0.count + 1, $0.delivered ?? Promise()) }
+    }
+
+    fileprivate func end() {
+        let delivered = state.withLock { state in
+            state.count -= 1
+            return state.count == 0 ? state.delivered.take() : nil
+        }
+        delivered?.resolve(())
+    }
+
+    /// Returns when every requested cancellation has been delivered, or when the calling task is cancelled.
+    package func waitUntilDelivered() async {
+        _ = await state.withLock(\.delivered)?.valueUnlessCancelled()
+    }
+}

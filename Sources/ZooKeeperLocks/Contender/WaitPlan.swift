@@ -1,0 +1,108 @@
+import Logging
+import ZooKeeper
+
+/// How one call waits for a lock, given what the calling task already holds and whether its service is shutting down.
+struct WaitPlan: Sendable {
+    private indirect enum Obstacle: Sendable {
+        /// The caller's service is shutting down, so the call takes the lock only if it is free.
+        case shutdown
+        /// The caller holds the lock itself, so the wait can only time out.
+        case ownLease(EnclosingLeases.Conflict)
+        /// The body that started the calling task holds the lock. The timer logs a warning if that lasts.
+        case startersLease(TimerThread.ID)
+    }
+
+    /// How long a task waits for the body that started it before a warning is logged.
+    private static let warningDelay = Duration.seconds(3)
+
+    /// The longest time to wait; `nil` for no limit, and zero to take the lock only if it is free.
+    private(set) var timeout: Duration?
+    /// Whether the call comes from the body of a holder on the same client, and so outlasts that client's `shutDown()`.
+    let isForHolder: Bool
+    /// Whether a graceful shutdown of the caller's service ends the wait. It does not end that of any holder.
+    let endsWithService: Bool
+    private var obstacle: Obstacle?
+
+    /// - Parameter paths: The paths of a request for several locks; `nil` for the entrance's own path.
+    /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
+    @inline(never) init(_ entrance: QueueEntrance, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
+        try entrance.check(timeout)
+        self.timeout = timeout
+        let bodies = RunningBody.enclosing
+        // A candidate has no reason to keep waiting, since a shutdown would cancel its term anyway.
+        let isCandidate = entrance.options.bodyEndsAtShutdown
+        isForHolder = !isCandidate && bodies.contains { $0.body.belongs(to: entrance.client) }
+        guard timeout != .zero else {
+            endsWithService = false
+            return
+        }
+        let obeysService = isCandidate || bodies.isEmpty
+        let isTooLate = obeysService && ServiceShutdown.hasBegun
+        endsWithService = obeysService && !isTooLate
+        if isTooLate {
+            (self.timeout, obstacle) = (.zero, .shutdown)
+            return
+        }
+        guard !bodies.isEmpty, !Task.isCancelled else { return }
+        let held = EnclosingLeases(of: entrance.client, in: bodies)
+        let requested = paths ?? [entrance.path]
+        if let conflict = held.awaitingCurrentTask.conflict(with: entrance.policy, on: requested) {
+            guard timeout != nil else { throw Self.deadlock(conflict, entrance, isMultiLock: paths != nil) }
+            obstacle = .ownLease(conflict)
+        } else if timeout == nil, let conflict = held.conflict(with: entrance.policy, on: requested) {
+            let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
+                guard conflict.lease.isHeld else { return }
+                conflict.warn(
+                    "a task is waiting for a lock that the body which started it still holds; "
+                        + "if that body awaits the task, they are deadlocked")
+            }
+            obstacle = .startersLease(timer)
+        }
+    }
+
+    /// Must be called when the wait has ended.
+    func end() {
+        if case .startersLease(let timer) = obstacle { TimerThread.shared.cancel(timer) }
+    }
+
+    /// Returns `error` with the reason why the wait could not succeed, if that was known from the start.
+    @inline(never) func explaining(_ error: LockError) -> LockError {
+        guard case .timedOut(let path, let ahead, var holder) = error else { return error }
+        switch obstacle {
+        case .shutdown: return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
+        case .ownLease(let conflict):
+            // The forms that return `nil` on a timeout have no error to carry the reason.
+            conflict.warn("a wait timed out because the calling task already holds the lock")
+            holder?.lockHeldByCaller = conflict.path
+            return .timedOut(path, ahead: ahead, holder: holder)
+        case .startersLease, nil: return error
+        }
+    }
+
+    private static func deadlock(
+        _ conflict: EnclosingLeases.Conflict, _ entrance: QueueEntrance, isMultiLock: Bool
+    ) -> LockError {
+        let (held, remedy) =
+            if case .permits = entrance.policy.claim {
+                ("permits that this request needs", "acquire all permits in one call")
+            } else if isMultiLock || conflict.lease.contender.driver is MultiLockDriver {
+                ("this lock", "acquire all locks or keys in one call, and use that lease")
+            } else {
+                ("this lock", "use the outer lease, or set `isReentrant` if the recipe has that option")
+            }
+        return .wouldDeadlock(
+            conflict.path,
+            "the calling task already holds \(held) (acquired at \(conflict.origin)) and would wait for itself: \(remedy)"
+        )
+    }
+}
+
+extension EnclosingLeases.Conflict {
+    fileprivate var origin: String { "\(lease.origin.file):\(lease.origin.line)" }
+
+    fileprivate func warn(_ message: String) {
+        lease.contender.client.configuration.logger.report(
+            .warning, "\(message)",
+            metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.acquired": "\(origin)"])
+    }
+}

@@ -1,0 +1,69 @@
+import ZooKeeper
+
+/// The leases of the bodies that the current task runs in, or was started from, on one client.
+struct EnclosingLeases {
+    /// A lease that a request would have to wait for.
+    struct Conflict: Sendable {
+        var path: NodePath
+        var lease: Lease
+    }
+
+    /// The leases that have not been released, innermost last. A lost lease counts, since its znode may still exist.
+    private var entries: [(lease: Lease, awaitsCurrentTask: Bool)]
+
+    init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
+        entries = bodies.compactMap { enclosing in
+            let holder = enclosing.body.holder
+            guard enclosing.body.belongs(to: client), let lease = holder as? Lease ?? (holder as? HeldKeys)?.lease,
+                !lease.isGivenBack
+            else { return nil }
+            return (lease, enclosing.awaitsCurrentTask)
+        }
+    }
+
+    /// The leases whose bodies cannot end before the current task does. Lost leases are excluded, because the loss
+    /// cancels the current task and so ends any wait.
+    var awaitingCurrentTask: EnclosingLeases {
+        var result = self
+        result.entries = entries.filter { $0.awaitsCurrentTask && $0.lease.lossByNow() == nil }
+        return result
+    }
+
+    /// Returns the leases that cover `path`, innermost last.
+    func leases(on path: NodePath) -> [Lease] {
+        entries.map(\.lease).filter { $0.contender.driver.paths.contains(path) }
+    }
+
+    /// Returns a lease that has to be released before a request for `paths` can be granted; `nil` if there is none.
+    func conflict(with policy: QueuePolicy, on paths: [NodePath]) -> Conflict? {
+        let requested = Set(paths)
+        for (lease, _) in entries.reversed() {
+            guard let path = lease.contender.driver.paths.first(where: requested.contains) else { continue }
+            switch (lease.claim, policy.claim) {
+            case (.read, .read): continue
+            case (.permits, .permits(let count)):
+                let held = HeldPermits(of: leases(on: path))?.permits ?? 0
+                if held + count <= policy.permits ?? 0 { continue }
+            default: break
+            }
+            return Conflict(path: path, lease: lease)
+        }
+        return nil
+    }
+}
+
+extension HeldPermits {
+    /// Adds up the permits of `leases`; returns `nil` if they have none. Leases that share a contender count once.
+    init?(of leases: some Sequence<Lease>) {
+        var held: [ObjectIdentifier: Int] = [:]
+        var last: SequenceNumber?
+        for lease in leases {
+            guard case .permits(let count) = lease.claim, let number = SequenceNumber(ofName: String(lease.node.name))
+            else { continue }
+            held[ObjectIdentifier(lease.contender)] = count
+            if last?.precedes(number) ?? true { last = number }
+        }
+        guard let last else { return nil }
+        self.init(permits: held.values.reduce(0, +), last: last)
+    }
+}

@@ -1,0 +1,40 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+/// `MemoryEnsemble.expireSession(of:)` returns only when the client knows of the expiry.
+@Suite(.light) struct ExpiredSessionTests {
+    @Test(arguments: HoldingRecipe.allCases.filter { $0 != .election })
+    func bodyIsCancelledWhenExpireSessionReturns(_ recipe: HoldingRecipe) async throws {
+        for _ in 0..<20 {
+            let ensemble = MemoryEnsemble()
+            try await ensemble.with(.quiet("memory:2181")) { client in
+                await #expect(throws: LockError.self) {
+                    try await recipe.run(on: client) { lease in
+                        try await ensemble.expireSession(of: client)
+                        #expect(Task.isCancelled && !lease.isHeld)
+                    }
+                }
+                return
+            }
+        }
+    }
+
+    @Test func disconnectedClientKnowsWhenReconnectReturns() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(.quiet("memory:2181")) { client in
+            await #expect(throws: LockError.self) {
+                try await client.lock("/lock").withLock { lease in
+                    try await ensemble.disconnect(client)
+                    try await ensemble.expireSession(of: client)
+                    #expect(lease.isHeld)
+                    try await ensemble.reconnect(client)
+                    #expect(Task.isCancelled && !lease.isHeld)
+                }
+            }
+            return
+        }
+    }
+}

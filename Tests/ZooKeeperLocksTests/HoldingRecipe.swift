@@ -1,0 +1,40 @@
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The recipes that run a body under an exclusive lease, for tests that apply to all of them.
+enum HoldingRecipe: CaseIterable, Sendable {
+    case lock, turn, writeLock, permit, multiLock, stripe, election, runOnce
+
+    /// Runs `body` under this recipe's lease at `path`.
+    func run(
+        on client: ZooKeeperClient, at path: String = "/resource", timeout: Duration? = nil,
+        _ body: (Lease) async throws -> sending Void
+    ) async throws {
+        switch self {
+        case .lock: try await client.lock(path).withLock(timeout: timeout, body)
+        case .turn:
+            var options = DistributedLock.Options()
+            options.fairness = .perProcess(maxConsecutive: 10)
+            try await client.lock(path, options: options).withLock(timeout: timeout, body)
+        case .writeLock: try await client.readWriteLock(path).writeLock.withLock(timeout: timeout, body)
+        case .permit: try await client.semaphore(path, permits: 1).withPermits(timeout: timeout, body)
+        case .multiLock: try await client.multiLock([path + "-too", path]).withLocks(timeout: timeout, body)
+        case .stripe: try await client.stripedLock(path, stripes: 1).withLock("key", timeout: timeout, body)
+        case .election: try await client.election(path).withLeadership(timeout: timeout, body)
+        case .runOnce:
+            _ = try await client.runOnce(path).value(timeout: timeout) { lease in
+                try await body(lease)
+                return []
+            }
+        }
+    }
+
+    /// Returns the path of the queue that `run` waits in.
+    func queue(at path: String = "/resource") throws -> NodePath {
+        switch self {
+        case .stripe: try NodePath(path + "/stripe-00000")
+        case .runOnce: try NodePath(path + "/lock")
+        default: try NodePath(path)
+        }
+    }
+}

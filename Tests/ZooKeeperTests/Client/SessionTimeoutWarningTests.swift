@@ -1,0 +1,23 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+
+@Suite(.light) struct SessionTimeoutWarningTests {
+    @Test func defaultTimeoutIsFourTicksOfAStockServer() {
+        var configuration = MemoryEnsemble.configuration
+        configuration.tickTime = .seconds(3)
+        #expect(configuration.warning(aboutAgreedTimeout: configuration.sessionTimeout) == nil)
+        #expect(configuration.warning(aboutAgreedTimeout: .seconds(10))?.contains("at least 12") == true)
+    }
+
+    @Test func raisedTimeoutLogsTheTimeoutToUse() async throws {
+        let lines = Recorder<String>()
+        let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(4)).logging(to: lines)
+        try await MemoryEnsemble(tickTime: .seconds(3)).with(configuration) { client in
+            #expect(client.sessionTimeout == .seconds(6))
+            #expect(try await lines.line(containing: "raised the session timeout").contains("at least 12"))
+        }
+    }
+}
