@@ -13,7 +13,7 @@ struct ConnectionOptions: ParsableArguments {
 
     @Option(
         help: .init(
-            "How long the servers keep the lock without hearing from zklock (default: 12s; they may adjust it).",
+            "How long the servers keep the lock without hearing from zklock (default: 15s; they may adjust it).",
             valueName: "duration"),
         transform: Duration.init(argument:))
     var sessionTimeout: Duration?
@@ -25,8 +25,8 @@ struct ConnectionOptions: ParsableArguments {
             valueName: "file"), completion: .file())
     var authFile: String?
 
-    /// The library's default: four ticks of a server without a `tickTime` setting.
-    static let usualSessionTimeout = Duration.seconds(12)
+    /// Longer than the library's default, because `--kill-after` uses up part of each lease.
+    static let usualSessionTimeout = Duration.seconds(15)
     /// The session timeouts that the client can request.
     static let sessionTimeouts = Duration.seconds(1)...Duration.seconds(600)
 

@@ -29,11 +29,11 @@ struct TimeoutCheck {
             + (isReported ? "" : ", assuming that their limits for sessions are the default 2 and 20 ticks")
         if servers.contains(where: { $0.tick != nil && $0.tick != tick }) {
             findings.append(.odd(text, "some have a shorter one: set the same tickTime in all members"))
-        } else if tick * 4 > ConnectionOptions.usualSessionTimeout {
+        } else if tick * 4 > Self.libraryDefault {
             findings.append(
                 .odd(
                     text,
-                    "the default session timeout of \(ConnectionOptions.usualSessionTimeout.brief) is less than 4 "
+                    "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
                         + "ticks: set tickTime=2000 in all members, or use at least \(Self.argument(tick * 4)) "
                         + "in every client"))
         } else {
@@ -41,6 +41,8 @@ struct TimeoutCheck {
         }
         return findings
     }
+
+    private static let libraryDefault = ZooKeeperClient.Configuration(servers: "").sessionTimeout
 
     private static func unusableLimits(of server: ServerTiming) -> Finding? {
         guard let timeouts = server.timeouts else { return nil }

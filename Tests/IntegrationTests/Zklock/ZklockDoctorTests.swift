@@ -36,7 +36,7 @@ import ZooKeeperTestKit
     @Test func tickIsUnknownWithoutConfIfALimitIsConfigured() async throws {
         let ended = try await doctorWithoutConf(SharedServer.server.value, "/doctor-without-conf")
         #expect(ended.status == 0 && ended.output.contains("is unknown; it grants 1.0 s to 30.0 s"), "\(ended.output)")
-        #expect(ended.output.contains("hmm  session timeout 12.0 s: cannot be checked"), "\(ended.output)")
+        #expect(ended.output.contains("hmm  session timeout 15.0 s: cannot be checked"), "\(ended.output)")
     }
 
     @Test func stockServerNeedsTwelveSeconds() async throws {
@@ -54,7 +54,7 @@ import ZooKeeperTestKit
             // The sessions that probe the limits are closed.
             #expect(try await server.fourLetterWord("mntr").contains("zk_global_sessions\t0\n"))
             let usual = try await zklock.run(["doctor"])
-            #expect(usual.status == 0 && usual.output.contains("session timeout 12.0 s"), "\(usual.output)")
+            #expect(usual.status == 0 && usual.output.contains("session timeout 15.0 s"), "\(usual.output)")
 
             for subcommand in ["run", "elect"] {
                 let raised = try await zklock.run([subcommand, "--session-timeout", "5s", "/x", "--", "true"])
