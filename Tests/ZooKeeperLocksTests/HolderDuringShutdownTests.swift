@@ -6,6 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 #if ServiceLifecycleSupport
+    import ServiceLifecycle
     import ServiceLifecycleTestKit
 #endif
 
@@ -75,7 +76,40 @@ import ZooKeeperTestKit
         }
     }
 
+    /// Each holder of such a chain would start the next one, and the shutdown would never end.
+    @Test(arguments: recipes)
+    func unstructuredTaskThatRequestsItsStartersLockIsNotExempt(_ recipe: HoldingRecipe) async throws {
+        let client = try await MemoryEnsemble().connect()
+        try await recipe.run(on: client) { _ in
+            await client.shutDown()
+            let successor = Task { try await recipe.run(on: client, timeout: .seconds(20)) { _ in } }
+            let result = await successor.result
+            #expect("\(result)".contains("shutting down"))
+        }
+    }
+
     #if ServiceLifecycleSupport
+        private struct WaitingService: Service {
+            let lock: DistributedLock
+
+            func run() async throws { try await lock.withLock(timeout: .seconds(20)) { _ in } }
+        }
+
+        @Test func electedServiceStopsWaitingLikeAnyOtherService() async throws {
+            try await MemoryEnsemble().with { client in
+                let lock = try client.lock("/busy")
+                let held = try await lock.acquire()
+                try await testGracefulShutdown { trigger in
+                    let elected = try client.election("/leader").service { WaitingService(lock: lock) }
+                    async let running: Void = elected.run()
+                    try await untilChildren(of: lock, count: 2)
+                    trigger.triggerGracefulShutdown()
+                    try await running
+                }
+                await held.release()
+            }
+        }
+
         @Test(arguments: recipes, [true, false])
         func holderWaitsForASecondLockWhileItsServiceShutsDown(
             _ recipe: HoldingRecipe, isAlreadyWaiting: Bool

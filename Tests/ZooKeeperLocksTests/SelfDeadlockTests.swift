@@ -42,12 +42,12 @@ import ZooKeeperTestKit
         let lines = Recorder<String>()
         try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
             try await recipe.run(on: client) { _ in
-                for timeout in [Duration.zero, .milliseconds(300)] {
+                for timeout in [Duration.zero, .seconds(1)] {
                     let error = await #expect(throws: LockError.self) {
                         try await recipe.run(on: client, timeout: timeout) { _ in }
                     }
-                    guard case .timedOut(_, _, let holder)? = error else { throw error ?? CancellationError() }
-                    if holder != nil { #expect("\(error as Any)".contains("the calling task itself holds")) }
+                    guard case .timedOut? = error else { throw error ?? CancellationError() }
+                    #expect("\(error as Any)".contains("the calling task itself holds") == (timeout > .zero))
                 }
             }
         }
@@ -91,7 +91,8 @@ import ZooKeeperTestKit
                 await expectDeadlock { try await client.lock("/b").withLock { _ in } }
                 await expectDeadlock { _ = try await client.readWriteLock("/b").readLock.acquire() }
                 await expectDeadlock { try await client.multiLock(["/c", "/b"]).withLocks { _ in } }
-                #expect(try await client.lock("/b").tryAcquire() == nil)
+                let lease = try await client.lock("/b").tryAcquire()
+                #expect(lease == nil)
             }
             try await client.readWriteLock("/a").readLock.withLock { _ in
                 await expectDeadlock { try await client.lock("/a").withLock { _ in } }

@@ -30,19 +30,21 @@ extension Session {
     ///   when nothing has been held for a second. In the last case only znodes remain to be deleted, which requires a
     ///   connection that may not exist. A cleanup announced by ``cleanUpBegins()`` is awaited while writes succeed.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
-        let (isOver, previous) = core.withLock { core in
-            let previous = core.shutdown?.stage
-            var shutdown = core.shutdown ?? Shutdown(stage: stage)
-            shutdown.stage = max(shutdown.stage, stage)
+        let (isOver, isNewStage, isNewWait) = core.withLock { core in
+            if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.isOver, false, false) }
+            // A waiter may have been granted its lock since the previous stage ended, so that result does not count.
+            let pending = core.shutdown?.isOver.current == nil ? core.shutdown : nil
+            var shutdown = pending ?? Shutdown(stage: stage)
+            shutdown.stage = stage
             core.shutdown = shutdown
-            return (shutdown.isOver, previous)
+            return (shutdown.isOver, true, pending == nil)
         }
         if case .ended = link {
             isOver.resolve(())
             return isOver
         }
-        if previous.map({ $0 < stage }) ?? true { notify(.shuttingDown(stage)) }
-        guard previous == nil else { return isOver }
+        if isNewStage { notify(.shuttingDown(stage)) }
+        guard isNewWait else { return isOver }
         if core.withLock({ $0.delaying == 0 }) { isOver.resolve(()) } else { checkForHolders() }
         return isOver
     }

@@ -139,7 +139,7 @@ public struct BatchClaim: Sendable {
 
     /// Whether the client's shutdown rejects a claim of the current task.
     private var isEndedByShutdown: Bool {
-        client.shutdownEndsWait(isForHolder: RunningBody.enclosing.contains { $0.body.belongs(to: client) })
+        client.shutdownEndsWait(isForHolder: ShutdownExemption(for: [path], on: client).fromClient)
     }
 
     private func error(_ failure: RequestFailure) -> LockError {

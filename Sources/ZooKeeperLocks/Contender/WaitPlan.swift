@@ -19,7 +19,7 @@ struct WaitPlan: Sendable {
     private(set) var timeout: Duration?
     /// Whether the call comes from the body of a holder on the same client, and so outlasts that client's `shutDown()`.
     let isForHolder: Bool
-    /// Whether a graceful shutdown of the caller's service ends the wait. It does not end that of any holder.
+    /// Whether a graceful shutdown of the caller's service ends the wait.
     let endsWithService: Bool
     private var obstacle: Obstacle?
 
@@ -30,13 +30,15 @@ struct WaitPlan: Sendable {
         self.timeout = timeout
         let bodies = RunningBody.enclosing
         // A candidate has no reason to keep waiting, since a shutdown would cancel its term anyway.
-        let isCandidate = entrance.options.bodyEndsAtShutdown
-        isForHolder = !isCandidate && bodies.contains { $0.body.belongs(to: entrance.client) }
+        let exemption =
+            bodies.isEmpty || entrance.options.bodyEndsAtShutdown
+            ? .none : ShutdownExemption(for: paths ?? [entrance.path], on: entrance.client, in: bodies)
+        isForHolder = exemption.fromClient
         guard timeout != .zero else {
             endsWithService = false
             return
         }
-        let obeysService = isCandidate || bodies.isEmpty
+        let obeysService = !exemption.fromService
         let isTooLate = obeysService && ServiceShutdown.hasBegun
         endsWithService = obeysService && !isTooLate
         if isTooLate {

@@ -13,10 +13,9 @@ struct EnclosingLeases {
 
     init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
         entries = bodies.compactMap { enclosing in
-            let holder = enclosing.body.holder
-            guard enclosing.body.belongs(to: client), let lease = holder as? Lease ?? (holder as? HeldKeys)?.lease,
-                !lease.isGivenBack
-            else { return nil }
+            guard enclosing.body.belongs(to: client), let lease = enclosing.body.lease, !lease.isGivenBack else {
+                return nil
+            }
             return (lease, enclosing.awaitsCurrentTask)
         }
     }
@@ -49,6 +48,14 @@ struct EnclosingLeases {
             return Conflict(path: path, lease: lease)
         }
         return nil
+    }
+}
+
+extension RunningBody {
+    /// The lease that the body runs under; `nil` if it runs under a batch, or has ended.
+    var lease: Lease? {
+        let holder = holder
+        return holder as? Lease ?? (holder as? HeldKeys)?.lease
     }
 }
 

@@ -37,7 +37,9 @@ enum Patience: Sendable {
                 switch self {
                 case .oneAnswer: throw .session(error)
                 case .until, .unlimited:
-                    guard ServiceShutdown.hasBegun, RunningBody.enclosing.isEmpty else { break }
+                    guard ServiceShutdown.hasBegun, !ShutdownExemption(for: [lock ?? path], on: nil).fromService else {
+                        break
+                    }
                     throw .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
                 case .whileHeld: break
                 }

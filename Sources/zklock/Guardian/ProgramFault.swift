@@ -72,9 +72,7 @@ struct ProgramFault: Hashable, Sendable {
     /// - Parameter depth: How many scripts led to this one. Linux lets an interpreter be a script, four levels deep.
     private static func fault(ofScript path: [CChar], depth: Int = 0) -> ProgramFault? {
         let header = ProgramFile.header(of: path)
-        if header.starts(with: [0xEF, 0xBB, 0xBF]) {
-            return ProgramFault(ENOEXEC, "the script starts with a byte order mark: save it as UTF-8 without a BOM")
-        }
+        // A script with a UTF-8 byte order mark is not rejected, since /bin/sh still runs it.
         if header.starts(with: [0xFF, 0xFE]) || header.starts(with: [0xFE, 0xFF]) {
             return ProgramFault(
                 ENOEXEC, "the script starts with a UTF-16 byte order mark: save it as UTF-8 without a BOM")

@@ -22,7 +22,6 @@ import ZooKeeper
             (#"#! /no/such/shell -e\necho ran\n"#, 127, "interpreter /no/such/shell was not found"),
             (#"#!/usr/bin/env no-such-shell\necho ran\n"#, 127, "interpreter no-such-shell was not found"),
             (#"#!/etc/passwd\necho ran\n"#, 126, "interpreter /etc/passwd cannot be run"),
-            (#"\357\273\277#!/bin/bash\necho ran\n"#, 126, "byte order mark"),
             (#"\377\376#\0!\0/\0"#, 126, "UTF-16"),
         ] as [(String, Int32, String)])
     func unusableScriptIsExplainedBeforeConnecting(format: String, status: Int32, cause: String) async throws {
@@ -44,6 +43,13 @@ import ZooKeeper
             let ended = try await run(#"\177ELF\0\0\0\0\necho ran\n"#, Zklock(configuration))
             #expect(ended.status == 126 && ended.output == "", "\(ended.error)")
             #expect(ended.error.contains("a program for this machine"), "\(ended.error)")
+        }
+    }
+
+    @Test func scriptWithUTF8ByteOrderMarkRuns() async throws {
+        try await SharedServer.withRoot { configuration in
+            let ended = try await run(#"\357\273\277#!/bin/sh\necho ran\n"#, Zklock(configuration))
+            #expect(ended.status == 0 && ended.output == "ran\n", "\(ended.error)")
         }
     }
 

@@ -16,7 +16,8 @@
                 let (lock, both) = (try client.lock("/lock"), try client.multiLock(["/lock", "/other"]))
                 let held = try await lock.acquire()
                 try await withTracer(tracer) {
-                    #expect(try await lock.tryAcquire() == nil)
+                    let unavailable = try await lock.tryAcquire()
+                    #expect(unavailable == nil)
                     #expect(try await lock.tryAcquire(timeout: .milliseconds(1)) == nil)
                     #expect(try await lock.withLockIfAvailable { _ in true } == nil)
                     #expect(try await both.tryAcquire() == nil)

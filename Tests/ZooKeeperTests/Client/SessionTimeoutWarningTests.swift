@@ -17,7 +17,8 @@ import ZooKeeperTestKit
         let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(4)).logging(to: lines)
         try await MemoryEnsemble(tickTime: .seconds(3)).with(configuration) { client in
             #expect(client.sessionTimeout == .seconds(6))
-            #expect(try await lines.line(containing: "raised the session timeout").contains("at least 12"))
+            let warning = try await lines.line(containing: "raised the session timeout")
+            #expect(warning.contains("at least 12"))
         }
     }
 }

@@ -45,7 +45,7 @@ struct Claim: Sendable {
     var wait: Task<Lease, any Error>?
     /// When it ends unless it is renewed.
     var due: ContinuousClock.Instant
-    /// The latest end of any `certainFor` that was sent to the client; `nil` until the client is told that it holds the
+    /// The latest end of any `certainFor` that was sent to the client; `nil` until a response says that it holds the
     /// lock. Only the client may release the lock before this instant.
     var promisedUntil: ContinuousClock.Instant?
     /// Whether the client closed the connection of its last long poll and has sent no request since.
