@@ -33,9 +33,7 @@ extension Refusal {
             case ZCONNECTIONLOSS.rawValue, ZOPERATIONTIMEOUT.rawValue, ZSYSTEMERROR.rawValue,
                 ZRUNTIMEINCONSISTENCY.rawValue:
                 (.connectionLost, true)
-            // A server also sends this if it fails to build the response to a request that it has executed.
-            case ZMARSHALLINGERROR.rawValue: (.server(status), true)
-            case ZDATAINCONSISTENCY.rawValue, ZNEWCONFIGNOQUORUM.rawValue,
+            case ZDATAINCONSISTENCY.rawValue, ZMARSHALLINGERROR.rawValue, ZNEWCONFIGNOQUORUM.rawValue,
                 ZRECONFIGINPROGRESS.rawValue, ZSSLCONNECTIONERROR.rawValue:
                 (.server(status), false)
             default: (.server(status), status > ZAPIERROR.rawValue)
