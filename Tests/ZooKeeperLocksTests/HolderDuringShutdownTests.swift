@@ -76,8 +76,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Each holder of such a chain would start the next one, and the shutdown would never end.
-    @Test(arguments: recipes)
+    /// Each holder of such a chain would start the next one, and the shutdown would never end. The read-write lock
+    /// rejects such a request in any case.
+    @Test(arguments: recipes.filter { $0 != .writeLock })
     func unstructuredTaskThatRequestsItsStartersLockIsNotExempt(_ recipe: HoldingRecipe) async throws {
         let client = try await MemoryEnsemble().connect()
         try await recipe.run(on: client) { _ in

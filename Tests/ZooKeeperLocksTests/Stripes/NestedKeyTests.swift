@@ -50,7 +50,7 @@ import ZooKeeperTestKit
             let orders = try client.stripedLock("/orders", stripes: 2)
             let keys = (0..<20).map { "key-\($0)" }
             let same = keys.filter { orders.stripe(of: $0) == 0 }
-            let other = try #require(keys.first { orders.stripe(of: $0) == 1 })
+            let other = keys.filter { orders.stripe(of: $0) == 1 }[0]
             try await orders.withLock(same[0]) { _ in
                 try await orders.withLock(same[1]) { _ in
                     for request in [[same[0]], [same[1]], [same[2], other]] {
