@@ -14,8 +14,8 @@ extension DistributedLock {
     ///     timeout instead.
     ///   - file: The file of the call, named in the log if the lease is dropped without a release.
     ///   - line: The line of the call, for the same.
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, except `timedOut`. A wait that a shutdown
-    ///   ends throws ``LockError/session(_:)`` with the code `closed`.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`. A wait that a
+    ///   shutdown ends throws ``LockError/session(_:)`` with the code `closed`.
     public func tryAcquire(
         timeout: Duration, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {

@@ -124,7 +124,7 @@ final class QueueEntrance: Sendable {
         .session(
             ZooKeeperError(
                 .requestTimedOut, operation: "acquire", path: path,
-                detail: client.explaining("no answer within \(client.configuration.requestTimeout)")))
+                detail: client.explaining("no response within \(client.configuration.requestTimeout)")))
     }
 
     func check(_ timeout: Duration?) throws(LockError) {

@@ -21,8 +21,8 @@ extension Session {
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
     private static let cleanupTimeout = Duration.seconds(1)
 
-    /// Whether a shutdown has begun.
-    package var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
+    /// Whether a shutdown has reached this session. Tests wait for it; recipes ask the client instead.
+    var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
 
     /// Notifies all observers of a new stage of the shutdown.
     ///

@@ -75,7 +75,7 @@ struct DoctorCommand: AsyncParsableCommand {
                     findings.odd("\(server.name) is running, but does not serve requests", Remedy.lostQuorum)
                 } else {
                     findings.odd(
-                        "\(server.name) answers, but does not tell its role",
+                        "\(server.name) responds, but does not report its role",
                         "allow the command in its configuration: 4lw.commands.whitelist=srvr")
                 }
                 continue

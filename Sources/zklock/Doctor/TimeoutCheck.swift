@@ -112,7 +112,7 @@ struct TimeoutCheck {
 
     /// Returns the session timeout that suits servers whose slowest write took `worstWrite`, regardless of their tick.
     ///
-    /// A lease is renewed six times in a session timeout, and has a twelfth of the timeout to spare if all goes well.
+    /// A lease is renewed six times in a session timeout, and has 1/12 of the timeout to spare if all goes well.
     /// Four slow writes in a row have to fit into that. Below ten seconds, the election of a new leader would be an
     /// outage.
     static func recommended(worstWrite: Duration) -> Duration {
