@@ -4,9 +4,9 @@ import FoundationEssentials
 /// more; see CONTRIBUTING.
 enum Budget {
     #if DEBUG
-        static let isFull = false
+    static let isFull = false
     #else
-        static let isFull = true
+    static let isFull = true
     #endif
 
     private static func variable(_ name: String) -> String? {

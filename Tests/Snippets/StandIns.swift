@@ -7,9 +7,9 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 #if canImport(ServiceLifecycle)
-    import ServiceLifecycle
+import ServiceLifecycle
 
-    struct Scheduler: Service { func run() async throws {} }
+struct Scheduler: Service { func run() async throws {} }
 #endif
 
 func standIn<T>() -> T { fatalError("only compiled") }

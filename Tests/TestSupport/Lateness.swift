@@ -1,7 +1,12 @@
-import Glibc
 import Locking
 import Testing
 import ZooKeeper
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// Measures how late threads and tasks are that want to run: what a test of time cannot know otherwise. Tasks share a few threads, so one that
 /// computes makes the others late while every thread is in time.

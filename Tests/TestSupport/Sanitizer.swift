@@ -2,9 +2,9 @@
 package enum Sanitizer {
     package static var isOn: Bool {
         #if SANITIZED
-            true
+        true
         #else
-            false
+        false
         #endif
     }
 }

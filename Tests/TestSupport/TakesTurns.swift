@@ -1,5 +1,10 @@
-import Glibc
 import Testing
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// Lets only so many of the tests with this trait run at a time, and cancels what hangs. `.timeLimit` would do as a limit only where nobody waits
 /// for a turn: it counts the wait, too, which on a slow machine is longer than any test.

@@ -1,41 +1,41 @@
 #if MetricsSupport
-    internal import CoreMetrics
+internal import CoreMetrics
 #endif
 
 /// What a client counts and times, by swift-metrics. There is nothing without the trait `MetricsSupport`, or if the
 /// program has no backend for metrics at the moment at which the client is created.
 struct ClientMetrics: Sendable {
     #if MetricsSupport
-        let backend: MetricsBackend
-        private let connected: MetricsBackend.Gauge
-        private let expired: Counter
-        private let reads: Timer
-        private let writes: Timer
+    let backend: MetricsBackend
+    private let connected: MetricsBackend.Gauge
+    private let expired: Counter
+    private let reads: Timer
+    private let writes: Timer
 
-        init?() {
-            guard let backend = MetricsBackend.current else { return nil }
-            let factory = backend.factory
-            self.backend = backend
-            connected = backend.gauge("zookeeper.clients.connected")
-            expired = Counter(label: "zookeeper.sessions.expired", factory: factory)
-            reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")], factory: factory)
-            writes = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "write")], factory: factory)
-        }
+    init?() {
+        guard let backend = MetricsBackend.current else { return nil }
+        let factory = backend.factory
+        self.backend = backend
+        connected = backend.gauge("zookeeper.clients.connected")
+        expired = Counter(label: "zookeeper.sessions.expired", factory: factory)
+        reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")], factory: factory)
+        writes = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "write")], factory: factory)
+    }
     #else
-        init?() { return nil }
+    init?() { return nil }
     #endif
 
     func changed(from last: SessionState, to next: SessionState) {
         #if MetricsSupport
-            if next == .connected { connected.increment() }
-            if last == .connected { connected.decrement() }
-            if next == .expired { expired.increment() }
+        if next == .connected { connected.increment() }
+        if last == .connected { connected.decrement() }
+        if next == .expired { expired.increment() }
         #endif
     }
 
     func answered(isWrite: Bool, after duration: Duration) {
         #if MetricsSupport
-            (isWrite ? writes : reads).recordNanoseconds(duration.nanoseconds)
+        (isWrite ? writes : reads).recordNanoseconds(duration.nanoseconds)
         #endif
     }
 }

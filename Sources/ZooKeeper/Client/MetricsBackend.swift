@@ -1,72 +1,72 @@
 #if MetricsSupport
-    package import CoreMetrics
-    import Locking
+package import CoreMetrics
+import Locking
 
-    /// A metrics factory, and the gauges that all clients which report to it share.
-    ///
-    /// Unless a backend implements `makeMeter` itself, swift-metrics keeps a separate total in each `Meter` and reports
-    /// that total as the value. With a meter for each client, the clients would overwrite each other's values.
-    package final class MetricsBackend: Sendable {
-        /// A meter whose updates reach the backend in order. swift-metrics reports a total after releasing its own lock,
-        /// so concurrent updates could otherwise leave an old total as the last value.
-        package final class Gauge: Sendable {
-            private let meter: Locked<Meter>
+/// A metrics factory, and the gauges that all clients which report to it share.
+///
+/// Unless a backend implements `makeMeter` itself, swift-metrics keeps a separate total in each `Meter` and reports
+/// that total as the value. With a meter for each client, the clients would overwrite each other's values.
+package final class MetricsBackend: Sendable {
+    /// A meter whose updates reach the backend in order. swift-metrics reports a total after releasing its own lock,
+    /// so concurrent updates could otherwise leave an old total as the last value.
+    package final class Gauge: Sendable {
+        private let meter: Locked<Meter>
 
-            fileprivate init(_ meter: Meter) { self.meter = Locked(meter) }
+        fileprivate init(_ meter: Meter) { self.meter = Locked(meter) }
 
-            package func increment() { meter.withLock { $0.increment() } }
-            package func decrement() { meter.withLock { $0.decrement() } }
-        }
+        package func increment() { meter.withLock { $0.increment() } }
+        package func decrement() { meter.withLock { $0.decrement() } }
+    }
 
-        /// Identifies a factory. A factory need not be a class or `Equatable`, so its bytes are compared: they are the
-        /// address of a class instance, and the stored properties of a struct.
-        private struct Identity: Hashable {
-            let type: ObjectIdentifier
-            let bytes: [UInt8]
+    /// Identifies a factory. A factory need not be a class or `Equatable`, so its bytes are compared: they are the
+    /// address of a class instance, and the stored properties of a struct.
+    private struct Identity: Hashable {
+        let type: ObjectIdentifier
+        let bytes: [UInt8]
 
-            init<Factory: MetricsFactory>(_ factory: Factory) {
-                type = ObjectIdentifier(Factory.self)
-                bytes = withUnsafeBytes(of: factory, Array.init)
-            }
-        }
-
-        private struct Reference {
-            weak var backend: MetricsBackend?
-        }
-
-        /// The backends in use. Each one retains its factory, so no other factory can have the same identity.
-        private static let all = Locked<[Identity: Reference]>([:])
-
-        package let factory: any MetricsFactory
-        private let gauges = Locked<[String: Gauge]>([:])
-
-        private init(_ factory: any MetricsFactory) { self.factory = factory }
-
-        /// The backend of the current task, or else of the process; `nil` if neither has one.
-        package static var current: MetricsBackend? {
-            let factory = MetricsSystem.factory
-            guard !(factory is NOOPMetricsHandler) else { return nil }
-            let identity = Identity(factory)
-            return all.withLock { all in
-                if let backend = all[identity]?.backend { return backend }
-                let backend = MetricsBackend(factory)
-                all = all.filter { $0.value.backend != nil }
-                all[identity] = Reference(backend: backend)
-                return backend
-            }
-        }
-
-        package func gauge(_ label: String) -> Gauge {
-            gauges.withLock { gauges in
-                let gauge = gauges[label] ?? Gauge(Meter(label: label, factory: factory))
-                gauges[label] = gauge
-                return gauge
-            }
+        init<Factory: MetricsFactory>(_ factory: Factory) {
+            type = ObjectIdentifier(Factory.self)
+            bytes = withUnsafeBytes(of: factory, Array.init)
         }
     }
 
-    extension ZooKeeperClient {
-        /// The backend that was current when the client was created.
-        package var metricsBackend: MetricsBackend? { keeper.metrics?.backend }
+    private struct Reference {
+        weak var backend: MetricsBackend?
     }
+
+    /// The backends in use. Each one retains its factory, so no other factory can have the same identity.
+    private static let all = Locked<[Identity: Reference]>([:])
+
+    package let factory: any MetricsFactory
+    private let gauges = Locked<[String: Gauge]>([:])
+
+    private init(_ factory: any MetricsFactory) { self.factory = factory }
+
+    /// The backend of the current task, or else of the process; `nil` if neither has one.
+    package static var current: MetricsBackend? {
+        let factory = MetricsSystem.factory
+        guard !(factory is NOOPMetricsHandler) else { return nil }
+        let identity = Identity(factory)
+        return all.withLock { all in
+            if let backend = all[identity]?.backend { return backend }
+            let backend = MetricsBackend(factory)
+            all = all.filter { $0.value.backend != nil }
+            all[identity] = Reference(backend: backend)
+            return backend
+        }
+    }
+
+    package func gauge(_ label: String) -> Gauge {
+        gauges.withLock { gauges in
+            let gauge = gauges[label] ?? Gauge(Meter(label: label, factory: factory))
+            gauges[label] = gauge
+            return gauge
+        }
+    }
+}
+
+extension ZooKeeperClient {
+    /// The backend that was current when the client was created.
+    package var metricsBackend: MetricsBackend? { keeper.metrics?.backend }
+}
 #endif

@@ -1,5 +1,5 @@
 #if ServiceLifecycleSupport
-    internal import ServiceLifecycle
+internal import ServiceLifecycle
 #endif
 
 /// What a task can learn of the shutdown of the service that it belongs to. Without the trait
@@ -8,9 +8,9 @@ package enum ServiceShutdown {
     /// Whether the service of the calling task was asked to shut down.
     package static var hasBegun: Bool {
         #if ServiceLifecycleSupport
-            Task.isShuttingDownGracefully
+        Task.isShuttingDownGracefully
         #else
-            false
+        false
         #endif
     }
 
@@ -22,14 +22,14 @@ package enum ServiceShutdown {
         onShutdown handler: @escaping @Sendable () -> Void
     ) async {
         #if ServiceLifecycleSupport
-            await withGracefulShutdownHandler(isolation: isolation) {
-                await operation()
-            } onGracefulShutdown: {
-                // The service group has a lock of its own at this moment.
-                TimerThread.shared.schedule(at: .now, handler)
-            }
-        #else
+        await withGracefulShutdownHandler(isolation: isolation) {
             await operation()
+        } onGracefulShutdown: {
+            // The service group has a lock of its own at this moment.
+            TimerThread.shared.schedule(at: .now, handler)
+        }
+        #else
+        await operation()
         #endif
     }
 }

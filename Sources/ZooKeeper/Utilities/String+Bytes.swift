@@ -1,4 +1,8 @@
+#if canImport(Glibc)
 import Glibc
+#else
+import Darwin
+#endif
 
 /// Comparison by bytes. Swift compares and hashes strings by canonical equivalence, while znodes are told apart by
 /// their bytes.

@@ -1,6 +1,11 @@
-import Glibc
 import Locking
 import ZooKeeper
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 extension Owner {
     private struct Template {

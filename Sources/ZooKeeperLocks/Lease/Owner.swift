@@ -1,6 +1,16 @@
-import FoundationEssentials
-import Glibc
 import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// The record that a contender stores in its znode, as JSON.
 public struct Owner: Hashable, Sendable, Codable {

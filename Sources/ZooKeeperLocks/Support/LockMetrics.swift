@@ -2,7 +2,7 @@ import Locking
 import ZooKeeper
 
 #if MetricsSupport
-    internal import CoreMetrics
+internal import CoreMetrics
 #endif
 
 /// What the locks of one client count and time, by swift-metrics. There is nothing without the trait `MetricsSupport`,
@@ -11,46 +11,46 @@ import ZooKeeper
 /// No path is among the dimensions: there may be as many paths as customers.
 final class LockMetrics: Sendable {
     #if MetricsSupport
-        /// Retained so that clients created later share the gauges.
-        private let backend: MetricsBackend
-        fileprivate let waiting: MetricsBackend.Gauge
-        fileprivate let held: MetricsBackend.Gauge
-        fileprivate let handovers: Counter
-        fileprivate let lost: Counter
-        fileprivate let holds: Timer
-        private let waits: [Timer]
+    /// Retained so that clients created later share the gauges.
+    private let backend: MetricsBackend
+    fileprivate let waiting: MetricsBackend.Gauge
+    fileprivate let held: MetricsBackend.Gauge
+    fileprivate let handovers: Counter
+    fileprivate let lost: Counter
+    fileprivate let holds: Timer
+    private let waits: [Timer]
 
-        private init(_ backend: MetricsBackend) {
-            let factory = backend.factory
-            self.backend = backend
-            waiting = backend.gauge("zookeeper.lock.waiting")
-            held = backend.gauge("zookeeper.lock.held")
-            handovers = Counter(label: "zookeeper.lock.handovers", factory: factory)
-            lost = Counter(label: "zookeeper.lock.lost", factory: factory)
-            holds = Timer(label: "zookeeper.lock.hold", factory: factory)
-            waits = ObservedWait.Outcome.allCases.map {
-                Timer(label: "zookeeper.lock.wait", dimensions: [("outcome", $0.rawValue)], factory: factory)
-            }
+    private init(_ backend: MetricsBackend) {
+        let factory = backend.factory
+        self.backend = backend
+        waiting = backend.gauge("zookeeper.lock.waiting")
+        held = backend.gauge("zookeeper.lock.held")
+        handovers = Counter(label: "zookeeper.lock.handovers", factory: factory)
+        lost = Counter(label: "zookeeper.lock.lost", factory: factory)
+        holds = Timer(label: "zookeeper.lock.hold", factory: factory)
+        waits = ObservedWait.Outcome.allCases.map {
+            Timer(label: "zookeeper.lock.wait", dimensions: [("outcome", $0.rawValue)], factory: factory)
         }
+    }
 
-        fileprivate func wait(_ outcome: ObservedWait.Outcome) -> Timer {
-            waits[ObservedWait.Outcome.allCases.firstIndex(of: outcome) ?? 0]
-        }
+    fileprivate func wait(_ outcome: ObservedWait.Outcome) -> Timer {
+        waits[ObservedWait.Outcome.allCases.firstIndex(of: outcome) ?? 0]
+    }
     #endif
 
     /// Returns the metrics of all locks of `client`, which are created with the first one. They go to the client's
     /// backend, or to the current one if the client was created without a backend.
     static func of(_ client: ZooKeeperClient) -> LockMetrics? {
         #if MetricsSupport
-            guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
-            return client.attachment.withLock { attachment in
-                if let metrics = attachment as? LockMetrics { return metrics }
-                let metrics = LockMetrics(backend)
-                attachment = metrics
-                return metrics
-            }
+        guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
+        return client.attachment.withLock { attachment in
+            if let metrics = attachment as? LockMetrics { return metrics }
+            let metrics = LockMetrics(backend)
+            attachment = metrics
+            return metrics
+        }
         #else
-            nil
+        nil
         #endif
     }
 }
@@ -76,14 +76,14 @@ struct ObservedWait {
 
     private let span: LockSpan?
     #if MetricsSupport
-        private let observed: (metrics: LockMetrics, start: Uptime)?
+    private let observed: (metrics: LockMetrics, start: Uptime)?
     #endif
 
     init(_ entrance: QueueEntrance) {
         span = LockSpan("zookeeper.lock.wait", entrance.path)
         #if MetricsSupport
-            observed = entrance.metrics.map { ($0, .now) }
-            observed?.metrics.waiting.increment()
+        observed = entrance.metrics.map { ($0, .now) }
+        observed?.metrics.waiting.increment()
         #endif
     }
 
@@ -91,51 +91,51 @@ struct ObservedWait {
     func ended(with lease: Lease, isHandover: Bool) {
         span?.end(lease.fencingToken)
         #if MetricsSupport
-            if isHandover { observed?.metrics.handovers.increment() }
-            record(.acquired)
+        if isHandover { observed?.metrics.handovers.increment() }
+        record(.acquired)
         #endif
     }
 
     func ended(with error: LockError) {
         span?.end(Outcome(error), error)
         #if MetricsSupport
-            record(Outcome(error))
+        record(Outcome(error))
         #endif
     }
 
     #if MetricsSupport
-        private func record(_ outcome: Outcome) {
-            guard let (metrics, start) = observed else { return }
-            metrics.waiting.decrement()
-            metrics.wait(outcome).recordNanoseconds((Uptime.now - start).nanoseconds)
-        }
+    private func record(_ outcome: Outcome) {
+        guard let (metrics, start) = observed else { return }
+        metrics.waiting.decrement()
+        metrics.wait(outcome).recordNanoseconds((Uptime.now - start).nanoseconds)
+    }
     #endif
 }
 
 /// The time for which somebody holds a lock or a batch.
 struct ObservedHold: Sendable {
     #if MetricsSupport
-        private let metrics: LockMetrics
-        private let start = Uptime.now
+    private let metrics: LockMetrics
+    private let start = Uptime.now
     #endif
 
     init?(_ client: ZooKeeperClient) { self.init(LockMetrics.of(client)) }
 
     init?(_ metrics: LockMetrics?) {
         #if MetricsSupport
-            guard let metrics else { return nil }
-            self.metrics = metrics
-            metrics.held.increment()
+        guard let metrics else { return nil }
+        self.metrics = metrics
+        metrics.held.increment()
         #else
-            return nil
+        return nil
         #endif
     }
 
     func ended(isLost: Bool = false) {
         #if MetricsSupport
-            metrics.held.decrement()
-            if isLost { metrics.lost.increment() }
-            metrics.holds.recordNanoseconds((Uptime.now - start).nanoseconds)
+        metrics.held.decrement()
+        if isLost { metrics.lost.increment() }
+        metrics.holds.recordNanoseconds((Uptime.now - start).nanoseconds)
         #endif
     }
 }

@@ -1,78 +1,78 @@
 import ZooKeeper
 
 #if DistributedTracingSupport
-    internal import Tracing
+internal import Tracing
 #endif
 
 /// A span for a wait or for what is done under a lock, by swift-distributed-tracing. There is none without the trait
 /// `DistributedTracingSupport`, or while the program has no tracer.
 final class LockSpan: Sendable {
     #if DistributedTracingSupport
-        private let span: any Span
+    private let span: any Span
 
-        /// Whether the caller of the current wait gets `nil` instead of an error if the lock is unavailable.
-        @TaskLocal private static var expectsTimeout = false
+    /// Whether the caller of the current wait gets `nil` instead of an error if the lock is unavailable.
+    @TaskLocal private static var expectsTimeout = false
 
-        /// This check is faster than looking up the tracer.
-        private static var isTracing: Bool { !(InstrumentationSystem.instrument is NoOpInstrument) }
+    /// This check is faster than looking up the tracer.
+    private static var isTracing: Bool { !(InstrumentationSystem.instrument is NoOpInstrument) }
 
-        /// Runs a wait whose timeout is an ordinary result, and so does not mark its span as an error.
-        static func expectingTimeout<Held: Sendable>(
-            _ wait: () async throws(LockError) -> Held
-        ) async throws(LockError) -> Held {
-            guard isTracing else { return try await wait() }
-            let result = await $expectsTimeout.withValue(true) { () async -> Result<Held, LockError> in
-                do throws(LockError) {
-                    return .success(try await wait())
-                } catch {
-                    return .failure(error)
-                }
+    /// Runs a wait whose timeout is an ordinary result, and so does not mark its span as an error.
+    static func expectingTimeout<Held: Sendable>(
+        _ wait: () async throws(LockError) -> Held
+    ) async throws(LockError) -> Held {
+        guard isTracing else { return try await wait() }
+        let result = await $expectsTimeout.withValue(true) { () async -> Result<Held, LockError> in
+            do throws(LockError) {
+                return .success(try await wait())
+            } catch {
+                return .failure(error)
             }
-            return try result.get()
         }
+        return try result.get()
+    }
 
-        init?(_ name: String, _ path: NodePath) {
-            guard Self.isTracing else { return nil }
-            span = InstrumentationSystem.tracer.startSpan(name)
-            span.attributes["zookeeper.lock.path"] = path.string
-        }
+    init?(_ name: String, _ path: NodePath) {
+        guard Self.isTracing else { return nil }
+        span = InstrumentationSystem.tracer.startSpan(name)
+        span.attributes["zookeeper.lock.path"] = path.string
+    }
 
-        func end(_ token: FencingToken) {
-            span.attributes["zookeeper.lock.token"] = "\(token)"
-            span.attributes["zookeeper.lock.outcome"] = ObservedWait.Outcome.acquired.rawValue
-            span.end()
-        }
+    func end(_ token: FencingToken) {
+        span.attributes["zookeeper.lock.token"] = "\(token)"
+        span.attributes["zookeeper.lock.outcome"] = ObservedWait.Outcome.acquired.rawValue
+        span.end()
+    }
 
-        /// Ends the span of a wait that did not acquire the lock.
-        func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {
-            span.attributes["zookeeper.lock.outcome"] = outcome.rawValue
-            let isExpected = outcome == .cancelled || outcome == .timedOut && Self.expectsTimeout
-            end(isExpected ? nil : error)
-        }
+    /// Ends the span of a wait that did not acquire the lock.
+    func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {
+        span.attributes["zookeeper.lock.outcome"] = outcome.rawValue
+        let isExpected = outcome == .cancelled || outcome == .timedOut && Self.expectsTimeout
+        end(isExpected ? nil : error)
+    }
 
-        func end(_ error: (any Error)?) {
-            if let error {
-                span.recordError(error)
-                span.setStatus(SpanStatus(code: .error, message: "\(error)"))
-            }
-            span.end()
+    func end(_ error: (any Error)?) {
+        if let error {
+            span.recordError(error)
+            span.setStatus(SpanStatus(code: .error, message: "\(error)"))
         }
+        span.end()
+    }
 
-        /// Starts a body whose own spans are within this one.
-        func around(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> {
-            ServiceContext.$current.withValue(span.context, operation: start)
-        }
+    /// Starts a body whose own spans are within this one.
+    func around(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> {
+        ServiceContext.$current.withValue(span.context, operation: start)
+    }
     #else
-        static func expectingTimeout<Held: Sendable>(
-            _ wait: () async throws(LockError) -> Held
-        ) async throws(LockError) -> Held {
-            try await wait()
-        }
+    static func expectingTimeout<Held: Sendable>(
+        _ wait: () async throws(LockError) -> Held
+    ) async throws(LockError) -> Held {
+        try await wait()
+    }
 
-        init?(_ name: String, _ path: NodePath) { return nil }
-        func end(_ token: FencingToken) {}
-        func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {}
-        func end(_ error: (any Error)?) {}
-        func around(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> { start() }
+    init?(_ name: String, _ path: NodePath) { return nil }
+    func end(_ token: FencingToken) {}
+    func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {}
+    func end(_ error: (any Error)?) {}
+    func around(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> { start() }
     #endif
 }

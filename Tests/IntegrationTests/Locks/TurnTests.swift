@@ -73,9 +73,9 @@ import ZooKeeperTestKit
     /// How many times as fast as in a debug build is asked for: rates there are those of unoptimized code.
     private static var isRelease: Bool {
         #if DEBUG
-            false
+        false
         #else
-            true
+        true
         #endif
     }
 

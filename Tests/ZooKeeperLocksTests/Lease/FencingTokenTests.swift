@@ -1,7 +1,12 @@
-import FoundationEssentials
 import Testing
 
 @testable import ZooKeeperLocks
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
 
 @Suite struct FencingTokenTests {
     private static let inOrder: [FencingToken] = [

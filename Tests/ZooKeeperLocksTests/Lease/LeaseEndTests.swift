@@ -1,9 +1,14 @@
-import Glibc
 import TestSupport
 import Testing
 import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// What is under way when a lease ends, and what is said of whoever held it.
 @Suite(.light) struct LeaseEndTests {

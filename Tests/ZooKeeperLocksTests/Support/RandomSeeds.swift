@@ -1,4 +1,8 @@
+#if canImport(Glibc)
 import Glibc
+#else
+import Darwin
+#endif
 
 /// Which seeds a random test runs: some that are always the same, as many as `NAME_SEEDS` says from there on, or the one that is
 /// `NAME_SEED`.

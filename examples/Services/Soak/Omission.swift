@@ -1,9 +1,9 @@
 import ArgumentParser
 
 #if DEBUG
-    @testable import ZooKeeperLocks
+@testable import ZooKeeperLocks
 #else
-    import ZooKeeperLocks
+import ZooKeeperLocks
 #endif
 
 /// A rule of safety to leave out, so that one can see that the soak notices.
@@ -21,8 +21,8 @@ enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
     var options: DistributedLock.Options {
         var options = DistributedLock.Options()
         #if DEBUG
-            options.rules.grantsOnAnyDeletion = self == .order
-            options.rules.readsPastWriters = self == .writers
+        options.rules.grantsOnAnyDeletion = self == .order
+        options.rules.readsPastWriters = self == .writers
         #endif
         return options
     }
@@ -30,9 +30,9 @@ enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
     /// Whether this program can leave out the rule. Those of the locks are built in, except for tests.
     var isPossible: Bool {
         #if DEBUG
-            true
+        true
         #else
-            self == .tokens || self == .shutdown
+        self == .tokens || self == .shutdown
         #endif
     }
 }

@@ -1,6 +1,16 @@
-import FoundationEssentials
-import Glibc
 import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// A request to give up a lock, written into the znode of the contender that is asked, beside its ``Owner`` record.
 ///

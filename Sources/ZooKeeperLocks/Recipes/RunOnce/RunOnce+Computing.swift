@@ -1,5 +1,10 @@
-import FoundationEssentials
 import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
 
 /// What the process does that has the turn to compute.
 extension RunOnce {

@@ -1,5 +1,10 @@
-import FoundationEssentials
 import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
 
 /// The data of a result's znode: a line that describes the result, and the result's bytes.
 struct RunOnceRecord: Hashable, Sendable {

@@ -1,5 +1,10 @@
-import Glibc
 public import ZooKeeper
+
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
 
 /// An in-memory ZooKeeper ensemble, for unit tests that take microseconds and need neither Java nor ports.
 ///

@@ -6,8 +6,8 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 #if ServiceLifecycleSupport
-    import ServiceLifecycle
-    import ServiceLifecycleTestKit
+import ServiceLifecycle
+import ServiceLifecycleTestKit
 #endif
 
 /// A graceful shutdown lets a holder acquire the further locks that it needs to finish.
@@ -90,62 +90,62 @@ import ZooKeeperTestKit
     }
 
     #if ServiceLifecycleSupport
-        private struct WaitingService: Service {
-            let lock: DistributedLock
+    private struct WaitingService: Service {
+        let lock: DistributedLock
 
-            func run() async throws { try await lock.withLock(timeout: .seconds(20)) { _ in } }
-        }
+        func run() async throws { try await lock.withLock(timeout: .seconds(20)) { _ in } }
+    }
 
-        @Test func electedServiceStopsWaitingLikeAnyOtherService() async throws {
-            try await MemoryEnsemble().with { client in
-                let lock = try client.lock("/busy")
-                let held = try await lock.acquire()
-                try await testGracefulShutdown { trigger in
-                    let elected = try client.election("/leader").service { WaitingService(lock: lock) }
-                    async let running: Void = elected.run()
-                    try await untilChildren(of: lock, count: 2)
-                    trigger.triggerGracefulShutdown()
-                    try await running
-                }
-                await held.release()
-            }
-        }
-
-        @Test(arguments: recipes, [true, false])
-        func holderWaitsForASecondLockWhileItsServiceShutsDown(
-            _ recipe: HoldingRecipe, isAlreadyWaiting: Bool
-        ) async throws {
-            let ensemble = MemoryEnsemble()
-            let (client, other) = (try await ensemble.connect(), try await ensemble.connect())
+    @Test func electedServiceStopsWaitingLikeAnyOtherService() async throws {
+        try await MemoryEnsemble().with { client in
+            let lock = try client.lock("/busy")
+            let held = try await lock.acquire()
             try await testGracefulShutdown { trigger in
-                try await expectSecondLock(recipe, isAlreadyWaiting: isAlreadyWaiting, on: client, other) {
-                    trigger.triggerGracefulShutdown()
-                }
+                let elected = try client.election("/leader").service { WaitingService(lock: lock) }
+                async let running: Void = elected.run()
+                try await untilChildren(of: lock, count: 2)
+                trigger.triggerGracefulShutdown()
+                try await running
             }
+            await held.release()
         }
+    }
 
-        @Test(arguments: HoldingRecipe.allCases)
-        func otherWaitReportsTheShutdownInsteadOfATimeout(_ recipe: HoldingRecipe) async throws {
-            try await MemoryEnsemble().with { client in
-                let (isBusy, mayRelease) = (Promise<Void>(), Promise<Void>())
-                let busy = Task {
-                    try await recipe.run(on: client) { _ in
-                        isBusy.resolve(())
-                        await mayRelease.value()
-                    }
-                }
-                await isBusy.value()
-                await testGracefulShutdown { trigger in
-                    trigger.triggerGracefulShutdown()
-                    while !ServiceShutdown.hasBegun { await Task.yield() }
-                    let error = await #expect(throws: LockError.self) {
-                        try await recipe.run(on: client, timeout: .seconds(600)) { _ in }
-                    }
-                    #expect("\(error as Any)".contains("shutting down"))
-                }
-                mayRelease.resolve(())
-                try await busy.value
+    @Test(arguments: recipes, [true, false])
+    func holderWaitsForASecondLockWhileItsServiceShutsDown(
+        _ recipe: HoldingRecipe, isAlreadyWaiting: Bool
+    ) async throws {
+        let ensemble = MemoryEnsemble()
+        let (client, other) = (try await ensemble.connect(), try await ensemble.connect())
+        try await testGracefulShutdown { trigger in
+            try await expectSecondLock(recipe, isAlreadyWaiting: isAlreadyWaiting, on: client, other) {
+                trigger.triggerGracefulShutdown()
             }
         }
+    }
+
+    @Test(arguments: HoldingRecipe.allCases)
+    func otherWaitReportsTheShutdownInsteadOfATimeout(_ recipe: HoldingRecipe) async throws {
+        try await MemoryEnsemble().with { client in
+            let (isBusy, mayRelease) = (Promise<Void>(), Promise<Void>())
+            let busy = Task {
+                try await recipe.run(on: client) { _ in
+                    isBusy.resolve(())
+                    await mayRelease.value()
+                }
+            }
+            await isBusy.value()
+            await testGracefulShutdown { trigger in
+                trigger.triggerGracefulShutdown()
+                while !ServiceShutdown.hasBegun { await Task.yield() }
+                let error = await #expect(throws: LockError.self) {
+                    try await recipe.run(on: client, timeout: .seconds(600)) { _ in }
+                }
+                #expect("\(error as Any)".contains("shutting down"))
+            }
+            mayRelease.resolve(())
+            try await busy.value
+        }
+    }
     #endif
 }
