@@ -1,5 +1,7 @@
 import ZooKeeper
 
+// MARK: - Waiting
+
 /// The steps of a contender while others are ahead. When nobody is, ``advance(_:)`` grants the lock without another
 /// request.
 ///
@@ -229,5 +231,413 @@ extension QueueMachine {
         case .front(let own): ProvenNode(own: own, isHeld: false)
         default: nil
         }
+    }
+}
+
+// MARK: - Unreadable predecessors
+
+/// Waiting behind a znode that this contender may not read, because its owner keeps it to itself.
+///
+/// The servers report changes to a znode only to clients that may read it. A client that watches another one's private
+/// znode by `exists` is told nothing, not even that the znode is gone, and newer servers refuse to set that watch. But
+/// whoever may enter the queue may also list it, and is told when the list changes. So the contender watches the list
+/// instead of the node.
+///
+/// That wakes a waiter whenever somebody comes or goes. So only those contenders do it that have to, and only when it
+/// can matter: as long as the forerunner exists and can be watched, it is not the predecessor's turn either.
+extension QueueMachine {
+    /// Returns whether nothing would tell the contender that its turn has come.
+    private func isBlind(_ wait: Wait) -> Bool {
+        guard watches[wait.predecessor.string] == .refused else { return false }
+        return wait.forerunner.map { watches[$0.string] == .refused } ?? true
+    }
+
+    private mutating func watchListIfBlind(_ wait: Wait) {
+        guard isConnected, isBlind(wait), watches[Self.allChildren] == nil else { return }
+        begin(.listAndWatch(wait.own))
+    }
+
+    /// Handles a change of the list: somebody has come or gone.
+    private mutating func listChanged() {
+        switch phase {
+        case .front(let own): begin(.list(own))
+        case .waiting(let wait): watchListIfBlind(wait)
+        default: break
+        }
+    }
+}
+
+// MARK: - Granting
+
+/// Being granted the lock. Every way there ends in ``grant(_:)``.
+extension QueueMachine {
+    /// Grants the lock if the predecessor is gone and was the last one ahead.
+    private mutating func advance(_ wait: Wait) {
+        become(.waiting(wait))
+        guard wait.predecessorIsGone, isConnected else { return watchListIfBlind(wait) }
+        guard wait.predecessorIsHead || rules.grantsOnAnyDeletion else {
+            // Either the predecessor gave up, or news of the forerunner is on its way.
+            return wait.isLooking ? () : begin(.list(wait.own))
+        }
+        if rules.ignoresOwnNode { return grant(wait.own) }
+        switch watches[wait.own.name] {
+        case .set: grant(wait.own)
+        case .asked: break
+        case .refused, nil: begin(.list(wait.own))
+        }
+    }
+
+    /// Grants the lock. If too little of the session's lease is left, this proves the session first. Call it only when
+    /// the lock is free for this contender.
+    mutating func grant(_ own: Own) {
+        guard leaseIsValid else { return begin(.prove(own)) }
+        become(.held(own, isLost: false))
+        actions.append(.grant(own))
+        tellRevocation(own)
+        watchWhatMatters()
+    }
+
+    /// Grants the lock after a proof that has extended the session's lease.
+    mutating func proved(_ result: Result<Void, RequestFailure>) {
+        guard case .proving(let own) = phase else { return }
+        switch result {
+        case .success where leaseIsValid:
+            grant(own)
+        case .success:
+            become(.resting(.prove(own)))
+            pause(.untilNextProof)
+        case .failure(let failure) where failure.code == .noNode:
+            begin(.enter)
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+            retryLater(.prove(own))
+        case .failure(let failure):
+            departure = .failed(failure, operation: "check")
+            leave(own)
+        }
+    }
+}
+
+// MARK: - Sharing and downgrading
+
+/// Holding together with others: telling the contender behind that permits are taken, and becoming a reader.
+///
+/// Each of a semaphore's waiters watches the contender ahead. Only the first of them, the *front*, watches all holders.
+/// When the front is granted its permits, the contender behind it still believes that the front waits, and is told
+/// nothing of the holders. So a contender that is granted permits *pokes* its own node, that is, writes to it. It does
+/// so after the grant, which is not delayed by that.
+///
+/// A waiter sets its watch before it lists the queue. If the listing shows the contender ahead as one that waits, the
+/// poke is still to come, and the watch will report it.
+extension QueueMachine {
+    enum Poke: Hashable, Sendable {
+        case due, underway
+    }
+
+    struct Replacement: Hashable, Sendable {
+        var name: String
+        var isUnderway: Bool
+        /// Whether a proof has missed the writer's node, so that the lease rests on the reader's.
+        var writerIsGone = false
+    }
+
+    mutating func pokeIfDue() {
+        guard poke == .due, isConnected else { return }
+        switch phase {
+        case .held(let own, _), .proving(let own), .stalled(.prove(let own)), .resting(.prove(let own)):
+            poke = .underway
+            actions.append(.poke(own.name))
+        default:
+            break
+        }
+    }
+
+    mutating func poked(_ name: String, _ result: Result<Void, RequestFailure>) {
+        guard poke == .underway else { return }
+        switch result {
+        case .success:
+            poke = nil
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown || failure.code == .badVersion:
+            poke = .due
+            attempts += 1
+            if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
+            return
+        case .failure(let failure):
+            poke = nil
+            // If the node is gone, that tells the contenders behind.
+            if failure.code != .noNode { actions.append(.cannotPoke(name, failure)) }
+        }
+        watchWhatMatters()
+    }
+
+    // MARK: Downgrade
+
+    /// Replaces the writer's node by a reader's node with the same number, as Curator does. So the reader is ahead of
+    /// everybody who waits.
+    ///
+    /// Both changes are made in one transaction, so that nobody finds the place empty. Whoever waits for the writer
+    /// lists the queue again when the writer's node is gone.
+    mutating func downgrade() {
+        guard case .held(let own, isLost: false) = phase, policy.claim == .write, replacement == nil,
+            let name = ContenderName(own.name)?.downgraded
+        else {
+            return actions.append(.tellDowngrade(.failure(RequestFailure(.invalidArgument))))
+        }
+        replacement = Replacement(name: name, isUnderway: false)
+        replaceIfDue()
+    }
+
+    mutating func replaceIfDue() {
+        guard let name = replacement?.name, replacement?.isUnderway == false, isConnected,
+            case .held(let own, _) = phase
+        else { return }
+        replacement?.isUnderway = true
+        actions.append(.replace(own.name, with: name))
+    }
+
+    mutating func replaced(_ name: String, _ result: Result<Void, RequestFailure>) {
+        guard replacement?.name == name, case .held(let own, let isLost) = phase else { return }
+        switch result {
+        case .success:
+            replaced(own, by: name, isLost)
+        case .failure(let failure) where failure.code == .nodeExists:
+            // The answer to an earlier attempt was lost. Nobody else has this name.
+            replaced(own, by: name, isLost)
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+            replacement?.isUnderway = false
+            attempts += 1
+            if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
+        case .failure(let failure):
+            dropReplacement(failure)
+            // The node that was to be replaced may be gone.
+            watches[own.name] = nil
+            watchWhatMatters()
+        }
+    }
+
+    private mutating func replaced(_ own: Own, by name: String, _ isLost: Bool) {
+        // The grant is the same, and so is the token.
+        let reader = Own(name: name, czxid: own.czxid)
+        replacement = nil
+        policy.claim = .read
+        watches[own.name] = nil
+        become(.held(reader, isLost: isLost))
+        actions.append(.tellDowngrade(.success(reader)))
+        watchWhatMatters()
+    }
+
+    /// Handles a proof that has missed a node while the outcome of the downgrade is not known.
+    private mutating func missedDuringDowngrade(_ name: String, _ own: Own) {
+        if name == own.name {
+            replacement?.writerIsGone = true
+        } else if name == replacement?.name {
+            leaseEnded(.nodeDeleted)
+        }
+    }
+
+    /// Returns the node that a holder's lease rests on.
+    private func holdingNode(_ own: Own) -> Own {
+        guard let replacement, replacement.writerIsGone else { return own }
+        return Own(name: replacement.name, czxid: own.czxid)
+    }
+
+    /// Gives up the downgrade, and reports why.
+    private mutating func dropReplacement(_ failure: RequestFailure) {
+        guard replacement != nil else { return }
+        replacement = nil
+        actions.append(.tellDowngrade(.failure(failure)))
+    }
+}
+
+// MARK: - Revocation requests
+
+/// Being asked to give up the lock.
+///
+/// The request is in the data of the own node. That is read whenever the watch on the node is set: at first, after each
+/// change, and in each new connection. So no request is missed, and each one is reported only once, however often it is
+/// read.
+extension QueueMachine {
+    struct Revocation: Hashable, Sendable {
+        var node: String
+        var request: RevocationRequest
+    }
+
+    mutating func asked(_ node: String, _ request: RevocationRequest) {
+        let news = Revocation(node: node, request: request)
+        guard revocation != news else { return }
+        revocation = news
+        if case .held(let own, isLost: false) = phase { tellRevocation(own) }
+    }
+
+    /// Tells the holder of the request. A contender that still waits is told when it holds the lock.
+    private mutating func tellRevocation(_ own: Own) {
+        guard let revocation, revocation.node == own.name else { return }
+        actions.append(.tellRevocation(revocation.request))
+    }
+}
+
+// MARK: - Losing the lock
+
+/// Losing the lock, or a place in the queue, by the end of the session or of its lease.
+///
+/// A session's lease is the time for which the session is known to exist. If the connection is lost for long, the lease
+/// ends before the session does, and the holder is told then.
+extension QueueMachine {
+    mutating func leaseEnded(_ reason: LossReason) {
+        guard case .held(let own, isLost: false) = phase else { return }
+        become(.held(own, isLost: true))
+        actions.append(.lose(reason))
+        // The answer to the downgrade may take long, or never come.
+        if replacement != nil { actions.append(.tellDowngrade(.failure(RequestFailure(.noNode)))) }
+    }
+
+    mutating func sessionEnded(_ code: ZooKeeperError.Code) {
+        isConnected = false
+        strays = [:]
+        watches = Watches()
+        hasWaited = false
+        poke = nil
+        switch phase {
+        case .ended:
+            return
+        case .betweenSessions where code == .sessionExpired:
+            return
+        case .held(_, let isLost):
+            if !isLost { actions.append(.lose(LossReason(code))) }
+            dropReplacement(RequestFailure(code))
+            finish()
+        case _ where departure != nil:
+            finish()
+        // A session that had a place was good until somebody presented a further credential, and the client goes on
+        // without that one.
+        case _ where code == .sessionExpired || code == .authenticationFailed && phase.hasPlace:
+            become(.betweenSessions)
+            actions.append(.awaitSession)
+        default:
+            departure = .failed(RequestFailure(code), operation: "acquire")
+            finish()
+        }
+    }
+}
+
+// MARK: - Leaving the queue
+
+/// Leaving the queue. The contender removes its own nodes and no others, and goes on until they are gone or the session
+/// is.
+extension QueueMachine {
+    mutating func giveUp(_ reason: Departure) {
+        guard departure == nil else { return }
+        switch phase {
+        case .held, .leaving, .ended:
+            return
+        case .front(let own), .proving(let own), .stalled(.list(let own)),
+            .stalled(.listAndWatch(let own)), .stalled(.prove(let own)), .resting(.prove(let own)):
+            departure = reason
+            leave(own)
+        case .listing(let own):
+            departure = reason
+            lookOnceMore()
+            leave(own)
+        case .waiting(let wait):
+            departure = reason
+            lookOnceMore()
+            leave(wait.own, recording: rules.recordsWhenGivingUp)
+        case .idle, .betweenSessions, .makingParents, .stalled(.enter), .stalled(.makeParents), .resting:
+            departure = reason
+            finish()
+        case .entering, .recovering, .adopting, .stalled(.recover), .stalled(.adopt):
+            // There may be a node, which is known only when the answer arrives.
+            departure = reason
+            if !isConnected { depart() }
+        }
+    }
+
+    mutating func release() {
+        guard case .held(let own, let isLost) = phase else { return }
+        departure = .released
+        guard !isLost else { return leave(own) }
+        // A contender that holds together with others need not be the head, and says nothing about those ahead. A
+        // writer that is becoming a reader may already have the reader's node, which the next contender has to wait
+        // for.
+        if policy.excludesAll, replacement == nil { actions.append(.yield(own)) }
+        // If nobody was ahead, the next contender has seen that itself.
+        leave(own, recording: policy.excludesAll && hasWaited && parentIsOurs == true)
+    }
+
+    mutating func leave(_ own: Own, recording: Bool = false) {
+        become(.leaving)
+        poke = nil
+        if rules.forgetsCleanUp, departure != .released { return finish() }
+        remove(own.name, recording: recording)
+        // This comes after the removal of the writer's node. Once that node is gone, the transaction that would create
+        // the reader's node fails.
+        if let name = replacement?.name { remove(name) }
+        dropReplacement(RequestFailure(.noNode))
+        if !isConnected { depart() }
+    }
+
+    /// Lists the queue once more, so that a caller that waited in vain learns how many were ahead at the end.
+    mutating func lookOnceMore() {
+        if departure == .timedOut { actions.append(.list(step: Self.lastLookStep)) }
+    }
+
+    /// Evaluates the listing that was sent along with the removal.
+    mutating func lookedOnceMore(_ result: Result<QueueListing, RequestFailure>) {
+        guard case .leaving = phase, !hasDeparted, case .success(let queue) = result, let own = strays.keys.first else {
+            return
+        }
+        lastLook =
+            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, rules: rules)?.summary ?? lastLook
+    }
+
+    // MARK: Removal of nodes
+
+    mutating func remove(_ name: String, recording: Bool = false) {
+        strays[name] = Removal(isUnderway: true, recording: recording)
+        actions.append(.delete(name, recording: recording))
+    }
+
+    mutating func removeStrays() {
+        for name in strays.keys.sorted() where strays[name]?.isUnderway == false { remove(name) }
+    }
+
+    mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
+        guard let removal = strays[name] else { return }
+        switch result {
+        case .success:
+            strays[name] = nil
+        case .failure(let failure) where failure.code == .noNode:
+            // This is also the answer to a second request, if the answer to the first was lost.
+            strays[name] = nil
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+            strays[name]?.isUnderway = false
+            attempts += 1
+            actions.append(.pause(.backOff(attempt: attempts), step: step))
+        case .failure where removal.recording:
+            // The contender may not write to the parent, so the node is deleted without being recorded there.
+            remove(name)
+        case .failure(let failure):
+            strays[name] = nil
+            actions.append(.leaveBehind(name, failure))
+        }
+        finishIfClean()
+    }
+
+    mutating func finishIfClean() {
+        if case .leaving = phase, strays.isEmpty { finish() }
+    }
+
+    // MARK: End
+
+    mutating func finish() {
+        depart()
+        guard strays.isEmpty else { return become(.leaving) }
+        become(.ended)
+        actions.append(.end)
+    }
+
+    mutating func depart() {
+        guard let departure, !hasDeparted else { return }
+        hasDeparted = true
+        actions.append(.depart(departure, lastLook))
     }
 }
