@@ -1,39 +1,38 @@
-/// A cursor over the changes to data on the servers: it reads the data, waits until it may have changed, and reads
-/// again.
+/// A cursor that follows changes to data on the servers. It reads the data, waits until the data may have changed, and
+/// reads it again.
 ///
-/// Each read also sets a one-shot watch, in the same request, so no change is missed. The cursor continues through lost
-/// connections and into new sessions. In a new session it reads again at once, since the watches of the old one have
-/// ended with it.
+/// Each read sets a one-shot watch in the same request, so no change is missed. The cursor survives lost connections
+/// and expired sessions. In a new session it reads again immediately, because watches end with their session.
 package struct ChangeCursor: Sendable {
     private var watch: Watch?
 
     package init() {}
 
-    /// Waits for the next change and returns what is new.
+    /// Waits for the next change and returns it.
     ///
     /// - Parameters:
-    ///   - state: what `look` needs, and may update.
-    ///   - look: reads the data and returns what is new, or `nil` if nothing is, together with a watch for the next
+    ///   - state: State that is passed to `read`, which may update it.
+    ///   - read: Reads the data and returns the change, or `nil` if nothing changed, along with a watch for the next
     ///     change.
-    /// - Returns: what is new, or `nil` if the calling task is cancelled.
-    /// - Throws: any error of `look` that cannot be retried.
-    package mutating func next<State, News>(
+    /// - Returns: The change, or `nil` if the calling task is cancelled.
+    /// - Throws: Any error thrown by `read` that is not retriable.
+    package mutating func next<State, Change>(
         _ state: inout State,
         isolation actor: isolated (any Actor)? = #isolation,
-        _ look: (inout State) async throws(ZooKeeperError) -> (news: News?, watch: Watch)
-    ) async throws(ZooKeeperError) -> News? {
+        _ read: (inout State) async throws(ZooKeeperError) -> (change: Change?, watch: Watch)
+    ) async throws(ZooKeeperError) -> Change? {
         while true {
             do throws(ZooKeeperError) {
                 do throws(ZooKeeperError) {
                     if let watch { _ = try await watch.event() }
                 } catch {
-                    // The watches end with their session, whatever has ended it, and the client has a next one.
+                    // Watches fail when their session ends for any reason. Read again in the client's next session.
                     guard error.code.endsSession else { throw error }
                 }
                 watch = nil
-                let seen = try await look(&state)
-                watch = seen.watch
-                if let news = seen.news { return news }
+                let result = try await read(&state)
+                watch = result.watch
+                if let change = result.change { return change }
             } catch {
                 watch = nil
                 if error.code == .cancelled { return nil }

@@ -1,10 +1,10 @@
 /// An asynchronous sequence of a znode's values: the current value first, then the value after each change.
 ///
-/// Each element is read together with a one-shot watch for the next change, so no change is missed. Changes that arrive
-/// faster than they are read are reported as one.
+/// Each read also sets a one-shot watch for the next change, so no change is missed. Changes that occur faster than you
+/// consume them are coalesced into one element.
 ///
-/// The sequence continues through lost connections and into new sessions. In a new session, it reads the value again
-/// and returns it, even if it has not changed.
+/// The sequence survives lost connections and expired sessions. In a new session, it reads the value again and returns
+/// it even if it has not changed.
 public struct ChangeSequence<Element: Sendable>: AsyncSequence, Sendable {
     fileprivate typealias Read = @Sendable () async throws(ZooKeeperError) -> (Element, Watch)
 
@@ -30,14 +30,14 @@ public struct ChangeSequence<Element: Sendable>: AsyncSequence, Sendable {
 
         /// Waits for the next value and returns it.
         ///
-        /// - Returns: the next value, or `nil` if the calling task is cancelled.
-        /// - Throws: a ``ZooKeeperError`` that cannot be retried: `closed`, `notAuthorized`, or `noNode` if the
-        ///   sequence needs the znode.
+        /// - Returns: The next value, or `nil` if the calling task is cancelled.
+        /// - Throws: A ``ZooKeeperError`` that is not retriable: `closed`, `notAuthorized`, or `noNode` if the sequence
+        ///   requires the znode to exist.
         public mutating func next() async throws(ZooKeeperError) -> Element? {
             try await next(isolation: nil)
         }
 
-        /// The same as ``next()``, without leaving the caller's actor.
+        /// Waits for the next value like ``next()``, but stays on the caller's actor.
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> Element? {
@@ -50,8 +50,8 @@ public struct ChangeSequence<Element: Sendable>: AsyncSequence, Sendable {
 }
 
 extension ZooKeeperClient {
-    /// Returns a sequence of the data and the `Stat` of a znode: the current ones first, then those after each change.
-    /// An element is `nil` while the znode does not exist.
+    /// Returns a sequence of a znode's data and `Stat`, starting with the current values and followed by the values
+    /// after each change. An element is `nil` if the znode does not exist.
     public func changes(of path: NodePath) -> ChangeSequence<(data: [UInt8], stat: Stat)?> {
         ChangeSequence { () async throws(ZooKeeperError) in
             while true {
@@ -68,8 +68,8 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Returns a sequence of the names of a znode's children: the current list first, then the list after each child
-    /// that is created or deleted.
+    /// Returns a sequence of the names of a znode's children, starting with the current list and followed by a new list
+    /// whenever a child is created or deleted.
     ///
     /// The sequence throws `noNode` if the znode does not exist or is deleted.
     public func childrenChanges(of path: NodePath) -> ChangeSequence<[String]> {

@@ -2,8 +2,8 @@
 internal import CoreMetrics
 #endif
 
-/// What a client counts and times, by swift-metrics. There is nothing without the trait `MetricsSupport`, or if the
-/// program has no backend for metrics at the moment at which the client is created.
+/// The metrics that a client reports through swift-metrics. The initializer returns `nil` if the `MetricsSupport` trait
+/// is disabled or no metrics backend is configured when the client is created.
 struct ClientMetrics: Sendable {
     #if MetricsSupport
     let backend: MetricsBackend

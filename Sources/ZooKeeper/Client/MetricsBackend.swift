@@ -2,7 +2,7 @@
 package import CoreMetrics
 import Locking
 
-/// A metrics factory, and the gauges that all clients which report to it share.
+/// A metrics factory and the gauges shared by all clients that report to it.
 ///
 /// Unless a backend implements `makeMeter` itself, swift-metrics keeps a separate total in each `Meter` and reports
 /// that total as the value. With a meter for each client, the clients would overwrite each other's values.
@@ -18,8 +18,8 @@ package final class MetricsBackend: Sendable {
         package func decrement() { meter.withLock { $0.decrement() } }
     }
 
-    /// Identifies a factory. A factory need not be a class or `Equatable`, so its bytes are compared: they are the
-    /// address of a class instance, and the stored properties of a struct.
+    /// Identifies a factory. A factory need not be a class or `Equatable`, so its raw bytes are compared instead. These
+    /// are the address of a class instance or the stored properties of a struct.
     private struct Identity: Hashable {
         let type: ObjectIdentifier
         let bytes: [UInt8]
@@ -42,7 +42,7 @@ package final class MetricsBackend: Sendable {
 
     private init(_ factory: any MetricsFactory) { self.factory = factory }
 
-    /// The backend of the current task, or else of the process; `nil` if neither has one.
+    /// The backend of the current task, falling back to the process-wide backend, or `nil` if neither is configured.
     package static var current: MetricsBackend? {
         let factory = MetricsSystem.factory
         guard !(factory is NOOPMetricsHandler) else { return nil }

@@ -1,15 +1,15 @@
 extension Request {
-    /// The largest amount of data in a request, in bytes. A server drops the connection when a packet exceeds its limit
-    /// of 1 MiB, which includes the path and the access rights.
+    /// The maximum size of the data in a request, in bytes. A server drops the connection if a packet, including the
+    /// path and the ACL, exceeds its 1 MiB limit.
     static let maximumDataLength = 1_000_000
 
-    /// The reason why the request is invalid for any client, whatever its root, or `nil`.
+    /// The error that makes this request invalid regardless of the client's chroot, or `nil` if there is none.
     package var flaw: ZooKeeperError? { flaw(prefixLength: 0) }
 
-    /// Returns the reason why the request is invalid, or `nil`. Call this before the request reaches the C client.
-    /// (Paths were checked when they were created.)
+    /// Returns the error that makes this request invalid, or `nil` if it is valid. Call this before passing the request
+    /// to the C client. Paths are not checked here, because `NodePath` validates them on creation.
     ///
-    /// - Parameter prefixLength: how many bytes the root of the client adds to each path.
+    /// - Parameter prefixLength: The number of bytes that the chroot adds to each path.
     package func flaw(prefixLength: @autoclosure () -> Int) -> ZooKeeperError? {
         switch self {
         case .create(let path, let data, let mode, let acl):
@@ -32,47 +32,47 @@ extension Request {
     private static func flaw(_ operations: [Transaction.Operation], prefixLength: Int) -> ZooKeeperError? {
         var total = 0
         for (index, operation) in operations.enumerated() {
-            let found: ZooKeeperError?
+            let error: ZooKeeperError?
             switch operation {
             case .create(let path, let data, let mode, let acl):
                 total += data.count + size(of: acl)
-                found = flaw(path, inTransaction: mode) ?? flaw("commit", path, data: data, mode: mode, acl: acl)
+                error = flaw(path, inTransaction: mode) ?? flaw("commit", path, data: data, mode: mode, acl: acl)
             case .set(let path, let data, _):
                 total += data.count
-                found = flaw("commit", path, data: data)
+                error = flaw("commit", path, data: data)
             case .delete(let path, _):
-                found = flaw("commit", deleting: path)
+                error = flaw("commit", deleting: path)
             case .check:
-                found = nil
+                error = nil
             }
             total += prefixLength + operation.path.string.utf8.count + 64
-            if var found {
-                found.failedOperation = index
-                return found
+            if var error {
+                error.failedOperation = index
+                return error
             }
         }
         guard total <= maximumDataLength else {
             return ZooKeeperError(
                 .dataTooLarge, operation: "commit",
-                detail: "the transaction has \(total) bytes, at most \(maximumDataLength) are sent")
+                detail: "the transaction is \(total) bytes, which exceeds the limit of \(maximumDataLength) bytes")
         }
         return nil
     }
 
-    /// Refuses modes that would crash the process: the server's answer to the creation of such a znode has a `Stat`
-    /// after the path, which the C client takes for the next result.
+    /// Rejects modes that would crash the process. For these modes the server's response includes a `Stat` after the
+    /// path, which the C client misreads as the next result.
     private static func flaw(_ path: NodePath, inTransaction mode: CreateMode) -> ZooKeeperError? {
         switch mode {
         case .persistent, .persistentSequential, .ephemeral, .ephemeralSequential: nil
         case .container, .persistentWithTTL, .persistentSequentialWithTTL:
             ZooKeeperError(
                 .unimplemented, operation: "commit", path: path,
-                detail: "the C client cannot create containers and znodes with a time to live in a transaction: "
-                    + "create the znode on its own")
+                detail: "the C client cannot create container or TTL znodes in a transaction: "
+                    + "create the znode in a separate request")
         }
     }
 
-    /// Refuses to delete the root. Below a chroot, the server would delete the root of this client.
+    /// Rejects a request to delete `/`. For a client with a chroot, the server would delete the chroot znode.
     private static func flaw(_ operation: String, deleting path: NodePath) -> ZooKeeperError? {
         guard path == .root else { return nil }
         return ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: "the root cannot be deleted")
@@ -84,37 +84,37 @@ extension Request {
         guard data.count <= maximumDataLength else {
             return ZooKeeperError(
                 .dataTooLarge, operation: operation, path: path,
-                detail: "\(data.count) bytes of data, at most \(maximumDataLength) are sent")
+                detail: "data is \(data.count) bytes, which exceeds the limit of \(maximumDataLength) bytes")
         }
         guard !acl.isEmpty else {
             return ZooKeeperError(
                 .invalidACL, operation: operation, path: path,
-                detail: "the list of access rights is empty: give at least one, such as ACL.open")
+                detail: "the ACL is empty: specify at least one entry, such as ACL.open")
         }
         let size = data.count + size(of: acl)
         guard size <= maximumDataLength else {
             return ZooKeeperError(
                 .dataTooLarge, operation: operation, path: path,
-                detail: "\(size) bytes of data and access rights, at most \(maximumDataLength) are sent")
+                detail: "data and ACL total \(size) bytes, which exceeds the limit of \(maximumDataLength) bytes")
         }
-        // The default list, which most requests of locks have, is known to be valid.
+        // Skip validation for the default ACL, which most lock requests use and which is known to be valid.
         if acl != [.open], let detail = acl.lazy.compactMap(\.flaw).first {
             return ZooKeeperError(.invalidACL, operation: operation, path: path, detail: detail)
         }
         switch mode {
         case .persistentWithTTL(let duration), .persistentSequentialWithTTL(let duration):
-            // EphemeralType.TTL in the server keeps the time in 40 bits.
+            // The server's EphemeralType.TTL stores the duration in 40 bits.
             guard (1..<(1 << 40)).contains(duration.milliseconds) else {
                 return ZooKeeperError(
                     .invalidArgument, operation: operation, path: path,
-                    detail: "a time to live of \(duration) is not allowed: use from 1 ms to 2^40 - 1 ms")
+                    detail: "the time to live must be between 1 ms and 2^40 - 1 ms, but is \(duration)")
             }
         default: break
         }
         return nil
     }
 
-    /// Returns the number of bytes that the list adds to the packet, compared with the default list of one short entry.
+    /// Returns the number of bytes that an ACL adds to the packet. The default ACL, a single short entry, counts as 0.
     private static func size(of acl: [ACL]) -> Int {
         acl == [.open] ? 0 : acl.reduce(0) { $0 + 12 + $1.scheme.utf8.count + $1.id.utf8.count }
     }

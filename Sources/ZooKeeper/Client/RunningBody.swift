@@ -1,9 +1,10 @@
 import Locking
 
-/// The closure that a holder runs under a lock, a leadership, permits or a batch.
+/// The closure that a holder runs while it holds a lock, leadership, permits or a batch.
 ///
-/// Calls made from the closure, or from tasks that it starts, find it through a task-local value. They use it to
-/// detect that they would wait for their own holder, and to keep waiting during a graceful shutdown.
+/// Code in the closure, and in tasks that it starts, finds this object through a task-local value. The recipes use it
+/// to detect calls that would deadlock by waiting for their own holder, and to let a holder's calls keep waiting during
+/// a graceful shutdown.
 package final class RunningBody: Sendable {
     /// A body that the current task runs in, or was started from.
     package struct Enclosing: Sendable {
@@ -15,7 +16,7 @@ package final class RunningBody: Sendable {
 
     private struct Nesting: Sendable {
         var innermost: RunningBody
-        /// The bodies around `innermost`, as seen from the task that started it.
+        /// The bodies that enclose `innermost`, as seen from the task that started it.
         var outer: [Enclosing]
     }
 
@@ -33,13 +34,13 @@ package final class RunningBody: Sendable {
     private let cancellations: BodyCancellations
     private let state: Locked<State>
 
-    /// - Parameter holder: What the body holds. The module that defines the recipes interprets it.
+    /// - Parameter holder: The resource that the body holds. Only the recipes module interprets this value.
     package init(holding holder: any AnyObject & Sendable, through client: ZooKeeperClient) {
         cancellations = client.bodyCancellations
         state = Locked(State(holder: holder))
     }
 
-    /// The bodies around the current task that are still running, innermost last.
+    /// The running bodies that enclose the current task, innermost last.
     package static var enclosing: [Enclosing] {
         guard let nesting else { return [] }
         let isAwaited = nesting.innermost.state.withLock { $0.holder != nil && $0.binding == $nesting.binding }
@@ -48,7 +49,7 @@ package final class RunningBody: Sendable {
             .map { Enclosing(body: $0.body, awaitsCurrentTask: $0.awaitsCurrentTask && isAwaited) }
     }
 
-    /// What the body holds; `nil` once it has ended.
+    /// The resource that the body holds, or `nil` once the body has ended.
     package var holder: (any AnyObject & Sendable)? { state.withLock(\.holder) }
 
     package func belongs(to client: ZooKeeperClient) -> Bool { cancellations === client.bodyCancellations }
@@ -87,7 +88,7 @@ package final class RunningBody: Sendable {
     }
 
     private func deliverCancellation(to task: Task<Void, any Error>) {
-        // Cancellation handlers are application code, which must not block a thread of the client.
+        // Cancellation handlers run application code, which must not be able to block one of the client's threads.
         DetachedThread.start("zk-stop") { [cancellations] in
             task.cancel()
             cancellations.end()
@@ -95,7 +96,7 @@ package final class RunningBody: Sendable {
     }
 }
 
-/// Counts the cancellations of a client's bodies that were requested but have not reached their tasks yet.
+/// Counts the cancellations that have been requested for a client's bodies but not yet delivered to their tasks.
 package final class BodyCancellations: Sendable {
     private let state = Locked<(count: Int, delivered: Promise<Void>?)>((0, nil))
 

@@ -1,14 +1,15 @@
 import Locking
 
-/// An estimate of the servers' clock, which is that of the leader: the leader sets the time of every write.
+/// An estimate of the ensemble's clock, which is the clock of the leader because the leader timestamps every write.
 ///
-/// The time of a write is a *reading* of that clock. Between readings, the estimate advances with this machine's steady
-/// clock. So anything older than a reading ages at the same rate, even if the servers' clock is set afterwards.
+/// The timestamp of a write is a *reading* of that clock. Between readings, the estimate advances with the local
+/// monotonic clock. A write that precedes a reading therefore ages at a steady rate, even if the leader's clock is
+/// adjusted later.
 package final class ServerClock: Sendable {
-    /// The time of a write, by the clock of the leader.
+    /// The zxid of a write and its timestamp on the leader's clock.
     package struct Moment: Hashable, Sendable {
         package var zxid: Int64
-        /// In milliseconds since 1970.
+        /// Milliseconds since the Unix epoch.
         package var time: Int64
 
         package init(zxid: Int64, time: Int64) {
@@ -17,60 +18,61 @@ package final class ServerClock: Sendable {
         }
     }
 
-    /// The difference, in milliseconds, that two servers' clocks may have without one of them counting as having been
-    /// set.
+    /// The maximum skew between two servers' clocks, in milliseconds. A larger difference is treated as a clock
+    /// adjustment.
     package static let tolerance: Int64 = 1000
 
     private let readings = Locked(Readings())
-    private let secrets = Locked<[NodePath: ContinuousClock.Instant]>([:])
+    private let deniedPaths = Locked<[NodePath: ContinuousClock.Instant]>([:])
 
     package init() {}
 
-    /// Records when a write was executed.
+    /// Records the timestamp of a write as a reading.
     ///
-    /// - Parameter begin: when the write was sent. The estimate is therefore ahead rather than behind, by at most the
-    ///   duration of the write.
+    /// - Parameter begin: When the write was sent. Using the send time makes the estimate run ahead rather than behind,
+    ///   by at most the latency of the write.
     package func note(_ moment: Moment, sentAt begin: ContinuousClock.Instant) {
         readings.withLock { $0.note(moment, sentAt: begin) }
     }
 
-    /// Returns whether `time` has passed since a write, or `nil` if that is unknown until
-    /// ``ZooKeeperClient/readServerClock(below:by:)`` has asked the servers.
+    /// Returns whether `time` has elapsed since a write, or `nil` if the caller must first take a new reading with
+    /// ``ZooKeeperClient/readServerClock(below:)``.
     package func hasPassed(_ time: Duration, since write: Moment, at now: ContinuousClock.Instant = .now) -> Bool? {
         readings.withLock { $0.hasPassed(time, since: write, at: now) }
     }
 
-    // MARK: Clients that may not ask for the time
+    // MARK: Paths where reading the clock is denied
 
-    private static let maximumSecrets = 64
+    private static let maximumDeniedPaths = 64
 
-    /// Returns whether, within the last minute, the servers refused this client the requests that tell the time below
-    /// `path`.
+    /// Returns whether the servers have rejected this client's attempt to read the clock below `path` within the last
+    /// minute.
     package func isSecret(below path: NodePath) -> Bool {
-        secrets.withLock { secrets in secrets[path].map { .now - $0 < .seconds(60) } ?? false }
+        deniedPaths.withLock { deniedPaths in deniedPaths[path].map { .now - $0 < .seconds(60) } ?? false }
     }
 
-    /// Records that the servers refuse this client the requests that tell the time below `path`.
+    /// Records that the servers rejected this client's attempt to read the clock below `path`.
     package func keepSecret(below path: NodePath) {
-        secrets.withLock { secrets in
-            if secrets.count >= Self.maximumSecrets { secrets = [:] }
-            secrets[path] = .now
+        deniedPaths.withLock { deniedPaths in
+            if deniedPaths.count >= Self.maximumDeniedPaths { deniedPaths = [:] }
+            deniedPaths[path] = .now
         }
     }
 }
 
 extension ServerClock {
-    /// The readings, as a value.
+    /// The history of readings, as a value type.
     struct Readings: Hashable, Sendable {
         private struct Reading: Hashable, Sendable {
             var moment: Moment
             var instant: ContinuousClock.Instant
 
-            /// The time on the servers' clock at `now`, provided that nobody has set it since the reading.
+            /// Returns the time on the servers' clock at `now`, assuming that it has not been adjusted since the
+            /// reading.
             func time(at now: ContinuousClock.Instant) -> Int64 { moment.time + (now - instant).milliseconds }
         }
 
-        /// The last reading before each time that the clock was set, and the last reading of all, oldest first.
+        /// The last reading before each clock adjustment, followed by the most recent reading. Ordered oldest first.
         private var readings: [Reading] = []
 
         private static let maximumCount = 8
@@ -81,8 +83,8 @@ extension ServerClock {
             let reading = Reading(moment: moment, instant: begin)
             guard let last = readings.last else { return readings = [reading] }
             guard moment.zxid > last.moment.zxid else {
-                // Another task has recorded a later write already, or the servers have lost their data and started
-                // over.
+                // Either another task has already recorded a later write, or the servers have lost their data and
+                // restarted their zxids.
                 if begin > last.instant { readings = [reading] }
                 return
             }
@@ -92,14 +94,14 @@ extension ServerClock {
         }
 
         func hasPassed(_ time: Duration, since write: Moment, at now: ContinuousClock.Instant) -> Bool? {
-            // The write came after this reading, so it is at most as old.
+            // The write happened after this reading, so it cannot be older than the reading.
             if let earlier = readings.last(where: { $0.moment.zxid < write.zxid }), now - earlier.instant < time {
                 return false
             }
             guard let reading = readings.first(where: { write.zxid <= $0.moment.zxid }), let last = readings.last
             else { return nil }
-            // The write has a later time than a reading after it: the clock was set back in between, so the age of the
-            // write is unknown.
+            // If the write's timestamp is later than that of a subsequent reading, the clock was set back in between
+            // and the age of the write is unknown.
             guard write.time - reading.moment.time <= ServerClock.tolerance else {
                 return now - last.instant < .milliseconds(ServerClock.tolerance) ? true : nil
             }

@@ -2,10 +2,10 @@
 internal import ServiceLifecycle
 #endif
 
-/// What a task can learn of the shutdown of the service that it belongs to. Without the trait
-/// `ServiceLifecycleSupport`, no task belongs to one.
+/// Lets a task observe the graceful shutdown of the service that it runs in. Without the `ServiceLifecycleSupport`
+/// trait, a shutdown is never reported.
 package enum ServiceShutdown {
-    /// Whether the service of the calling task was asked to shut down.
+    /// Whether a graceful shutdown has been triggered for the calling task's service.
     package static var hasBegun: Bool {
         #if ServiceLifecycleSupport
         Task.isShuttingDownGracefully
@@ -14,8 +14,8 @@ package enum ServiceShutdown {
         #endif
     }
 
-    /// Runs `operation`, and calls `handler` if the service of the calling task is asked to shut down meanwhile, or at
-    /// once if it was before.
+    /// Runs `operation`, and calls `handler` if a graceful shutdown of the calling task's service is triggered in the
+    /// meantime. If the shutdown has already begun, the handler is called immediately.
     package static func whileObserved(
         isolation: isolated (any Actor)? = #isolation,
         _ operation: () async -> Void,
@@ -25,7 +25,7 @@ package enum ServiceShutdown {
         await withGracefulShutdownHandler(isolation: isolation) {
             await operation()
         } onGracefulShutdown: {
-            // The service group has a lock of its own at this moment.
+            // Run the handler on the timer thread, because the service group holds its own mutex during this callback.
             TimerThread.shared.schedule(at: .now, handler)
         }
         #else

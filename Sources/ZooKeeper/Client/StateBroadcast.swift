@@ -1,6 +1,6 @@
 import Locking
 
-/// The state of a client, published to any number of subscribers. `closed` is the last state.
+/// Publishes the state of a client to any number of subscribers. No state is published after `closed`.
 final class StateBroadcast: Sendable {
     private struct Core {
         var state = SessionState.connecting
@@ -14,7 +14,7 @@ final class StateBroadcast: Sendable {
 
     var state: SessionState { core.withLock { $0.state } }
 
-    /// Publishes a state, and returns whether it was new.
+    /// Publishes a state and returns whether the state changed.
     @discardableResult
     func publish(_ state: SessionState) -> Bool {
         let change = core.withLock { core -> (SessionState, [AsyncStream<SessionState>.Continuation])? in

@@ -3,53 +3,55 @@ public import Logging
 extension ZooKeeperClient {
     /// The settings of a client.
     public struct Configuration: Sendable {
-        /// The members of the ensemble and, optionally, the znode that this client uses as its root:
-        /// `zk1:2181,zk2:2181,[::1]:2181/app`. That znode must exist; ``ZooKeeperClient/createRoot(_:acl:)`` creates
-        /// it.
+        /// The connect string, which lists the members of the ensemble and an optional chroot, such as
+        /// `zk1:2181,zk2:2181,[::1]:2181/app`.
+        ///
+        /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
-        /// How long the ensemble keeps the session and its ephemeral znodes without hearing from this client, from 1 s
-        /// to 10 min.
+        /// How long the ensemble keeps the session and its ephemeral znodes after it last received a message from this
+        /// client. Must be between 1 s and 10 min.
         ///
-        /// The servers adjust this to between 2 and 20 of their ticks: 4 s to 40 s with ticks of 2 s.
-        /// ``ZooKeeperClient/sessionTimeout`` is the result. Locks need at least four ticks; with fewer, a lease can
-        /// outlive its session. The default of 12 s is four ticks of a server that does not set `tickTime`.
+        /// The servers clamp this value to between 2 and 20 ticks, which is 4 s to 40 s with a 2 s tick.
+        /// ``ZooKeeperClient/sessionTimeout`` returns the negotiated value. Locks need at least four ticks, because a
+        /// lease can otherwise outlive its session. The default of 12 s equals four ticks on a server that does not set
+        /// `tickTime`.
         ///
-        /// The client gives up a connection that is silent for two thirds of the session timeout. The last third is the
-        /// time left to find another server.
+        /// The client closes a connection that has been silent for two thirds of the session timeout, which leaves the
+        /// remaining third to connect to another server.
         public var sessionTimeout: Duration = .seconds(12)
 
-        /// How long one request may take, including the wait for a connection; at most a day. After that, it fails with
-        /// ``ZooKeeperError/Code/requestTimedOut``.
+        /// How long a request may take, including any wait for a connection, before it fails with
+        /// ``ZooKeeperError/Code/requestTimedOut``. The maximum is one day.
         public var requestTimeout: Duration = .seconds(10)
 
-        /// How long ``ZooKeeperClient/connect(_:)`` tries to reach a server; at most a day.
+        /// How long ``ZooKeeperClient/connect(_:)`` tries to reach a server. The maximum is one day.
         public var connectTimeout: Duration = .seconds(15)
 
-        /// How much faster than this machine's clock the servers' clocks may run, as a fraction from 0 to 0.05. Leases
-        /// are shortened by this fraction.
+        /// How much faster the servers' clocks may run than the local clock, as a fraction from 0 to 0.05. Leases are
+        /// shortened by this fraction.
         public var clockDrift = 0.001
 
         /// The `tickTime` of the ensemble, if you know it.
         ///
-        /// Without it, the client assumes that the session timeout is the shortest that the servers allow, which is two
-        /// ticks. Leases may then be shorter, by at most a quarter of the session timeout.
+        /// If `nil`, the client assumes that the session timeout is the minimum that the servers allow, which is two
+        /// ticks. This assumption can shorten leases by up to a quarter of the session timeout.
         public var tickTime: Duration?
 
-        /// How long before the end of its lease a holder is told to stop; at most a quarter of the session timeout. If
-        /// `nil`, a twentieth of the session timeout.
+        /// How long before its lease expires a holder is notified to stop. The maximum is a quarter of the session
+        /// timeout. If `nil`, the margin is 1/20 of the session timeout.
         public var stopMargin: Duration?
 
         /// See ``Session/LeaseSettings/leastForHolder``.
         package var leastForHolder = Duration.zero
 
-        /// The credentials that the client presents in each of its sessions, from the first request on.
+        /// The credentials that the client presents at the start of every session, before any other request.
         public var credentials: [Credential] = []
 
-        /// Not available; see ``TLS``.
+        /// TLS settings. TLS is not supported; see ``TLS``.
         public var tls: TLS?
 
-        /// The logger for messages of this library and of ZooKeeper's C client.
+        /// The logger for messages from this library and from ZooKeeper's C client.
         public var logger = Logger(label: "ZooKeeper")
 
         /// Creates a configuration with the default settings for the given ``servers``.
@@ -58,8 +60,8 @@ extension ZooKeeperClient {
         }
 
         static let sessionTimeouts: ClosedRange<Duration> = .seconds(1) ... .seconds(600)
-        /// One day. A longer timeout is probably given in the wrong unit.
-        static let longestWait = Duration.seconds(86_400)
+        /// One day. A longer timeout was probably specified in the wrong unit.
+        static let maximumTimeout = Duration.seconds(86_400)
 
         var leaseSettings: Session.LeaseSettings {
             var settings = Session.LeaseSettings()
@@ -70,7 +72,7 @@ extension ZooKeeperClient {
             return settings
         }
 
-        /// Returns a warning if the session timeout that the servers agreed to may be shorter than four ticks.
+        /// Returns a warning if the negotiated session timeout may be shorter than four ticks.
         func warning(aboutAgreedTimeout agreed: Duration) -> String? {
             let risk = "Leases need four ticks; with fewer, two clients can hold a lock at the same time."
             if let tickTime {
@@ -83,41 +85,42 @@ extension ZooKeeperClient {
                 + "sessionTimeout to at least \(agreed * 2), or set tickTime if the servers' tick is shorter."
         }
 
-        /// Checks the settings and parses ``servers``.
+        /// Validates the settings and parses ``servers``.
         ///
         /// - Throws: ``ZooKeeperError/Code/invalidTimeout`` or ``ZooKeeperError/Code/invalidConnectString``.
         func checked() throws(ZooKeeperError) -> ConnectString {
-            func refuse(_ detail: String) -> ZooKeeperError {
+            func outOfRange(_ detail: String) -> ZooKeeperError {
                 ZooKeeperError(.invalidTimeout, operation: "connect", detail: detail)
             }
             guard Self.sessionTimeouts.contains(sessionTimeout) else {
-                throw refuse("a session timeout of \(sessionTimeout) is not allowed: use 1 second to 10 minutes")
+                throw outOfRange(
+                    "the session timeout must be between 1 second and 10 minutes, but is \(sessionTimeout)")
             }
             for (name, value) in [("request", requestTimeout), ("connect", connectTimeout)] {
-                guard value > .zero, value <= Self.longestWait else {
-                    throw refuse("a \(name) timeout of \(value) is not allowed: use more than zero and at most a day")
+                guard value > .zero, value <= Self.maximumTimeout else {
+                    throw outOfRange("the \(name) timeout must be positive and at most one day, but is \(value)")
                 }
             }
             guard clockDrift >= 0, clockDrift <= 0.05 else {
-                throw refuse("a clock drift of \(clockDrift) is not allowed: use a fraction from 0 to 0.05")
+                throw outOfRange("the clock drift must be between 0 and 0.05, but is \(clockDrift)")
             }
             if let tickTime, tickTime <= .zero {
-                throw refuse("a tick time of \(tickTime) is not allowed: use more than zero")
+                throw outOfRange("the tick time must be positive, but is \(tickTime)")
             }
             if let stopMargin {
                 guard stopMargin >= .zero, stopMargin <= sessionTimeout / 4 else {
-                    throw refuse(
-                        "a stop margin of \(stopMargin) is not allowed: use at most a quarter of the session timeout")
+                    throw outOfRange(
+                        "the stop margin must be between zero and 1/4 of the session timeout, but is \(stopMargin)")
                 }
             }
-            if let flaw = tls?.flaw { throw flaw }
+            if let error = tls?.flaw { throw error }
             for credential in credentials {
-                if let flaw = credential.flaw { throw flaw }
+                if let error = credential.flaw { throw error }
             }
             return try ConnectString(servers)
         }
 
-        /// Checks the settings before a client connects.
+        /// Validates the settings before a client connects.
         ///
         /// - Throws: ``ZooKeeperError/Code/invalidTimeout`` or ``ZooKeeperError/Code/invalidConnectString``.
         package func check() throws(ZooKeeperError) { _ = try checked() }

@@ -1,10 +1,10 @@
-/// Requests for callers with a deadline of their own, which applies if it is earlier than the request timeout.
+/// Requests for callers that have their own deadline. The deadline applies if it is earlier than the request timeout.
 extension ZooKeeperClient {
-    /// When the requests of this task have to be answered.
+    /// The deadline for all requests made by the current task.
     @TaskLocal static var deadline: ContinuousClock.Instant?
 
-    /// Limits the time for all requests that `body` makes. They fail with `requestTimedOut` at `deadline`, or at their
-    /// own request timeout if that is earlier.
+    /// Applies a deadline to all requests that `body` makes. Each request fails with `requestTimedOut` at `deadline`,
+    /// or when its request timeout expires if that is earlier.
     package static func answering<R>(
         by deadline: ContinuousClock.Instant?, _ body: () async throws(ZooKeeperError) -> R
     ) async throws(ZooKeeperError) -> R {
@@ -19,23 +19,23 @@ extension ZooKeeperClient {
         return try result.get()
     }
 
-    /// Asks the servers for their time and records it in ``serverClock``.
+    /// Reads the current time from the servers and records it in ``serverClock``.
     ///
-    /// This creates and deletes a znode in one transaction, so no other client sees it and no existing znode is
-    /// changed. It continues through lost connections and into new sessions.
+    /// This method creates and deletes a znode in a single transaction, so no other client sees the znode and no
+    /// existing znode is modified. It retries after a lost connection or an expired session.
     ///
-    /// - Parameter parent: the znode below which the znode is created and deleted.
-    /// - Throws: ``ZooKeeperError``: `noNode`, `notAuthorized` if this client may not create or delete znodes below
-    ///   `parent`, or what any request may throw, but not `connectionLost`.
+    /// - Parameter parent: The parent of the temporary znode.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode`, `notAuthorized` if this client is not allowed to create or
+    ///   delete children of `parent`, or one of the errors common to all requests. Never throws `connectionLost`.
     package func readServerClock(below parent: NodePath) async throws(ZooKeeperError) {
         let node = parent.appending(unchecked: "time")
         var transaction = Transaction()
         transaction.create(node)
-        // Of the three results, only that of `set` has a time.
+        // Only the result of `set` includes a timestamp.
         transaction.set(node, data: [])
         transaction.delete(node)
         let request = Request.commit(transaction.operations)
-        if let flaw = request.flaw(prefixLength: keeper.prefixLength) { throw flaw }
+        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
         let (reply, begin) = try await perform(request.operation, parent, mayRepeat: true) {
             session, deadline in
             let begin = ContinuousClock.now

@@ -1,4 +1,4 @@
-/// Methods for znodes that may or may not exist. They return a value where ``get(_:)``, ``children(_:)``,
+/// Methods for znodes that may or may not exist. They return normally in the cases where ``get(_:)``, ``children(_:)``,
 /// ``delete(_:version:)`` and ``create(_:data:mode:acl:)`` throw `noNode` or `nodeExists`.
 extension ZooKeeperClient {
     /// Reads the data of a znode, or returns `nil` if the znode does not exist.
@@ -7,7 +7,8 @@ extension ZooKeeperClient {
     /// let colour = try await client.getIfExists(path).map { String(decoding: $0.data, as: UTF8.self) } ?? "blue"
     /// ```
     ///
-    /// - Throws: ``ZooKeeperError``: `notAuthorized`, or what any request may throw.
+    /// - Throws: ``ZooKeeperError`` with the code `notAuthorized`, or one of the errors common to all requests (see
+    ///   ``ZooKeeperClient``).
     public func getIfExists(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
         do throws(ZooKeeperError) {
             return try await get(path)
@@ -19,7 +20,8 @@ extension ZooKeeperClient {
 
     /// Returns the names of a znode's children, in no particular order, or `nil` if the znode does not exist.
     ///
-    /// - Throws: ``ZooKeeperError``: `notAuthorized`, or what any request may throw.
+    /// - Throws: ``ZooKeeperError`` with the code `notAuthorized`, or one of the errors common to all requests (see
+    ///   ``ZooKeeperClient``).
     public func childrenIfExists(_ path: NodePath) async throws(ZooKeeperError) -> [String]? {
         do throws(ZooKeeperError) {
             return try await children(path)
@@ -29,16 +31,17 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Deletes a znode without children, if it exists.
+    /// Deletes a znode if it exists. The znode must have no children.
     ///
-    /// If the answer is lost with the connection, this method looks for the znode. If the znode is gone, the method
-    /// returns. If it still exists, it may be a new one that another client has created in the meantime; so it is not
-    /// deleted, and the error is thrown.
+    /// If the connection is lost before the response arrives, this method checks whether the znode still exists, and
+    /// returns normally if it does not. If the znode exists, another client may have recreated it in the meantime, so
+    /// the method throws the original error instead of retrying the delete.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - version: the version that the znode must have; `nil` for any.
-    /// - Throws: ``ZooKeeperError``: `notEmpty`, `badVersion`, `notAuthorized`, or what any request may throw.
+    ///   - path: The path of the znode.
+    ///   - version: The expected version of the znode, or `nil` to match any version.
+    /// - Throws: ``ZooKeeperError`` with the code `notEmpty`, `badVersion` or `notAuthorized`, or one of the errors
+    ///   common to all requests (see ``ZooKeeperClient``).
     public func deleteIfExists(_ path: NodePath, version: Int32? = nil) async throws(ZooKeeperError) {
         do throws(ZooKeeperError) {
             try await delete(path, version: version)
@@ -48,24 +51,26 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Creates a znode if it does not exist, along with any missing parents. An existing znode is left as it is.
+    /// Creates a znode if it does not exist, along with any missing parents. An existing znode is left unchanged.
     ///
-    /// Missing parents are open to everybody. They are persistent if the znode is, and otherwise containers.
+    /// Missing parents are created with an open ACL. They are persistent if `mode` is `.persistent`, and containers
+    /// otherwise.
     ///
     /// ```swift
-    /// if try await client.createIfMissing(NodePath("/reports/2026-12")) { print("nobody was here before") }
+    /// if try await client.createIfMissing(NodePath("/reports/2026-12")) { print("created the znode") }
     /// ```
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - data: its data, if it is created.
-    ///   - mode: how long the znode lives. Sequential modes are refused, since they always create a new znode.
-    ///   - acl: its access rights, if it is created.
+    ///   - path: The path of the znode.
+    ///   - data: The data for the znode, if it is created.
+    ///   - mode: The lifetime of the znode. Sequential modes are rejected, because they always create a new znode.
+    ///   - acl: The ACL for the znode, if it is created.
     /// - Returns: `true` if this call created the znode.
-    /// - Throws: ``ZooKeeperError``: `noChildrenForEphemerals`, `notAuthorized`, `invalidACL`, `dataTooLarge`,
-    ///   `invalidArgument` for a sequential mode, or what any request may throw. If `outcomeIsUnknown` is set, the
-    ///   znode may exist, created by this call or by another one, and a second call may return `false` for your own
-    ///   znode. Where that matters, give the znode data that only you write, and read it back.
+    /// - Throws: ``ZooKeeperError`` with the code `noChildrenForEphemerals`, `notAuthorized`, `invalidACL`,
+    ///   `dataTooLarge`, `invalidArgument` for a sequential mode, or one of the errors common to all requests (see
+    ///   ``ZooKeeperClient``). If `outcomeIsUnknown` is set, this call or another one may have created the znode, so a
+    ///   retry can return `false` even though you created it. If you need to know which client created the znode, store
+    ///   unique data in it and read that back.
     @discardableResult
     public func createIfMissing(
         _ path: NodePath,
@@ -76,7 +81,7 @@ extension ZooKeeperClient {
         guard !mode.isSequential else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "create", path: path,
-                detail: "a sequential znode is always a new one: use create(_:data:mode:acl:)")
+                detail: "a sequential mode always creates a new znode: use create(_:data:mode:acl:) instead")
         }
         while true {
             do throws(ZooKeeperError) {
@@ -90,13 +95,14 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Reads a znode after the answer to a write was lost with its connection. Returns `nil` if the znode does not
+    /// Reads a znode to determine the outcome of a write whose response was lost. Returns `nil` if the znode does not
     /// exist.
     ///
-    /// When this reads the znode, the write has been executed or never will be: the servers refuse requests that are
-    /// left from an earlier connection, or execute them before the `sync`.
+    /// By the time of the read, the write has either been executed or never will be. The servers either reject requests
+    /// left over from an earlier connection or execute them before the `sync`.
     ///
-    /// - Throws: `loss` itself, if its outcome is known, or if this request gets no answer either.
+    /// - Throws: `loss`, unless it is a lost connection or an expired session with an unknown outcome. Also throws
+    ///   `loss` if the read fails.
     func look(
         at path: NodePath, afterLosing loss: ZooKeeperError
     ) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {

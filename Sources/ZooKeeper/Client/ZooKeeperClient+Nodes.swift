@@ -1,11 +1,12 @@
 extension ZooKeeperClient {
     /// Creates a znode.
     ///
-    /// - Returns: the path and the `Stat` of the new znode. If `mode` is sequential, the path ends with the number that
-    ///   the server appended.
-    /// - Throws: ``ZooKeeperError``: `nodeExists`, `noNode` (the parent is missing), `noChildrenForEphemerals`,
-    ///   `notAuthorized`, `invalidACL`, `unimplemented` (a time to live on a server without extended types),
-    ///   `dataTooLarge`, or what any request may throw. If `outcomeIsUnknown` is set, the znode may exist.
+    /// - Returns: The path and the `Stat` of the new znode. If `mode` is sequential, the path ends with the sequence
+    ///   number that the server appended.
+    /// - Throws: ``ZooKeeperError`` with the code `nodeExists`, `noNode` if the parent is missing,
+    ///   `noChildrenForEphemerals`, `notAuthorized`, `invalidACL`, `unimplemented` for a TTL mode on a server without
+    ///   extended types, `dataTooLarge`, or one of the errors common to all requests (see ``ZooKeeperClient``). If
+    ///   `outcomeIsUnknown` is set, the znode may have been created.
     @discardableResult
     public func create(
         _ path: NodePath,
@@ -18,19 +19,19 @@ extension ZooKeeperClient {
         return (created, stat)
     }
 
-    /// Creates a znode and any missing parents, all in the given mode. An existing znode is left as it is, whatever its
-    /// mode and its access rights.
+    /// Creates a znode and any missing parents, all in the given mode. An existing znode is left unchanged, regardless
+    /// of its mode and ACL.
     ///
-    /// This continues through lost connections, since repeating it does no harm. Parents of an ephemeral znode become
-    /// containers. The root of the client (``Configuration/servers``) is always created as persistent.
+    /// The operation is idempotent, so it is retried after a lost connection. The parents of an ephemeral znode are
+    /// created as containers. The chroot (see ``Configuration/servers``) is always created as a persistent znode.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - mode: how long the znode and its missing parents live.
-    ///   - acl: the access rights on the znode at `path`, if it is created. Missing parents are open to everybody,
-    ///     since others may need paths below them. To restrict access to the parents, create them first.
-    /// - Throws: what ``create(_:data:mode:acl:)`` throws, except `nodeExists` and `noNode`; `chrootMissing` if the
-    ///   root of the client was deleted together with what is above it, and cannot be created again.
+    ///   - path: The path of the znode.
+    ///   - mode: The lifetime of the znode and of its missing parents.
+    ///   - acl: The ACL for the znode at `path`, if it is created. Missing parents are created with an open ACL,
+    ///     because other clients may need paths below them. To restrict access to the parents, create them first.
+    /// - Throws: Any error thrown by ``create(_:data:mode:acl:)`` except `nodeExists` and `noNode`. Throws
+    ///   `chrootMissing` if the chroot was deleted along with its ancestors and cannot be recreated.
     public func ensureExists(
         _ path: NodePath, mode: CreateMode = .container, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
@@ -53,7 +54,8 @@ extension ZooKeeperClient {
 
     /// Reads the data of a znode.
     ///
-    /// - Throws: ``ZooKeeperError``: `noNode`, `notAuthorized`, or what any request may throw.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode` or `notAuthorized`, or one of the errors common to all
+    ///   requests (see ``ZooKeeperClient``).
     public func get(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat) {
         let request = Request.get(path, watch: nil)
         guard case .data(let data, let stat) = try await perform(request) else { throw unexpected(request) }
@@ -63,11 +65,11 @@ extension ZooKeeperClient {
     /// Replaces the data of a znode.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - data: the new data.
-    ///   - version: the version that the znode must have; `nil` for any.
-    /// - Throws: ``ZooKeeperError``: `noNode`, `badVersion`, `notAuthorized`, `dataTooLarge`, or what any request may
-    ///   throw.
+    ///   - path: The path of the znode.
+    ///   - data: The new data.
+    ///   - version: The expected version of the znode, or `nil` to match any version.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode`, `badVersion`, `notAuthorized` or `dataTooLarge`, or one of
+    ///   the errors common to all requests (see ``ZooKeeperClient``).
     @discardableResult
     public func set(_ path: NodePath, data: [UInt8], version: Int32? = nil) async throws(ZooKeeperError) -> Stat {
         let request = Request.set(path, data: data, version: version)
@@ -77,8 +79,9 @@ extension ZooKeeperClient {
 
     /// Returns the `Stat` of a znode, or `nil` if the znode does not exist.
     ///
-    /// - Throws: ``ZooKeeperError``: `notAuthorized` if the znode exists and this client may not read it (servers from
-    ///   3.7.3, 3.8.4 and 3.9.2 on; older ones return the `Stat` to everybody), or what any request may throw.
+    /// - Throws: ``ZooKeeperError`` with the code `notAuthorized` if the znode exists and this client is not allowed to
+    ///   read it, or one of the errors common to all requests (see ``ZooKeeperClient``). Servers check this permission
+    ///   starting with versions 3.7.3, 3.8.4 and 3.9.2; older versions return the `Stat` to any client.
     public func exists(_ path: NodePath) async throws(ZooKeeperError) -> Stat? {
         let request = Request.exists(path, watch: nil)
         do throws(ZooKeeperError) {
@@ -91,36 +94,37 @@ extension ZooKeeperClient {
 
     /// Returns the names of a znode's children, in no particular order.
     ///
-    /// - Throws: ``ZooKeeperError``: `noNode`, `notAuthorized`, or what any request may throw.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode` or `notAuthorized`, or one of the errors common to all
+    ///   requests (see ``ZooKeeperClient``).
     public func children(_ path: NodePath) async throws(ZooKeeperError) -> [String] {
         try await childrenAndStat(path).names
     }
 
     /// Returns the names of a znode's children, in no particular order, and the znode's `Stat` as of the same instant.
     ///
-    /// - Throws: what ``children(_:)`` throws.
+    /// - Throws: Any error thrown by ``children(_:)``.
     public func childrenAndStat(_ path: NodePath) async throws(ZooKeeperError) -> (names: [String], stat: Stat) {
         let request = Request.children(path, watch: nil)
         guard case .children(let names, let stat) = try await perform(request) else { throw unexpected(request) }
         return (names, stat)
     }
 
-    /// Deletes a znode without children.
+    /// Deletes a znode. The znode must have no children.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - version: the version that the znode must have; `nil` for any.
-    /// - Throws: ``ZooKeeperError``: `noNode`, `notEmpty`, `badVersion`, `notAuthorized`, or what any request may
-    ///   throw.
+    ///   - path: The path of the znode.
+    ///   - version: The expected version of the znode, or `nil` to match any version.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode`, `notEmpty`, `badVersion` or `notAuthorized`, or one of the
+    ///   errors common to all requests (see ``ZooKeeperClient``).
     public func delete(_ path: NodePath, version: Int32? = nil) async throws(ZooKeeperError) {
         _ = try await perform(.delete(path, version: version))
     }
 
-    /// Executes all operations of `transaction` in order, or none of them.
+    /// Executes the operations of `transaction` atomically and in order. If one operation fails, none is applied.
     ///
-    /// - Returns: the result of each operation.
-    /// - Throws: ``ZooKeeperError``. Its `failedOperation` is the index of the operation that failed, and its code says
-    ///   why.
+    /// - Returns: The result of each operation.
+    /// - Throws: A ``ZooKeeperError`` whose `failedOperation` is the index of the operation that failed and whose code
+    ///   gives the reason.
     @discardableResult
     public func commit(_ transaction: Transaction) async throws(ZooKeeperError) -> [Transaction.Result] {
         if transaction.isEmpty { return [] }
@@ -138,12 +142,12 @@ extension ZooKeeperClient {
 
     // MARK: Sending requests
 
-    /// Checks and sends a request, and waits for its answer until the request timeout, or until that of
-    /// ``answering(by:_:)`` if that is earlier.
+    /// Validates and sends a request, and waits for the response until the request timeout expires or the deadline set
+    /// by ``withDeadline(_:_:)`` passes, whichever comes first.
     ///
-    /// - Parameter mayRepeat: whether sending the request twice does no harm; `nil` for the default of its kind.
+    /// - Parameter mayRepeat: Whether the request is safe to send twice, or `nil` to use the default for its type.
     func perform(_ request: Request, mayRepeat: Bool? = nil) async throws(ZooKeeperError) -> Reply {
-        if let flaw = request.flaw(prefixLength: keeper.prefixLength) { throw flaw }
+        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
         let mayRepeat = mayRepeat ?? request.mayRepeat
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
@@ -151,17 +155,17 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Runs `attempt` in the current session until the request timeout, or until that of ``answering(by:_:)`` if that
-    /// is earlier.
+    /// Runs `attempt` in the current session until the request timeout expires or the deadline set by
+    /// ``withDeadline(_:_:)`` passes, whichever comes first.
     ///
-    /// If the session ends first, the request is repeated in the next session, provided that it was never sent or that
-    /// sending it twice does no harm. After a lost connection, it is repeated if sending it twice does no harm.
-    func perform<Answer>(
+    /// If the session ends first, the request is retried in the next session, provided that it was never sent or
+    /// `mayRepeat` is `true`. After a lost connection, it is retried only if `mayRepeat` is `true`.
+    func perform<Response>(
         _ operation: String,
         _ path: NodePath?,
         mayRepeat: Bool,
-        _ attempt: (Session, ContinuousClock.Instant) async -> Result<Answer, RequestFailure>
-    ) async throws(ZooKeeperError) -> Answer {
+        _ attempt: (Session, ContinuousClock.Instant) async -> Result<Response, RequestFailure>
+    ) async throws(ZooKeeperError) -> Response {
         let timeout = ContinuousClock.now + configuration.requestTimeout
         let deadline = Self.deadline.map { min($0, timeout) } ?? timeout
         while true {
@@ -172,8 +176,8 @@ extension ZooKeeperClient {
                 session = try await keeper.session(operation, until: deadline)
             }
             switch await attempt(session, deadline) {
-            case .success(let answer):
-                return answer
+            case .success(let response):
+                return response
             case .failure(let failure) where failure.code.endsSession && (failure.wasNeverSent || mayRepeat):
                 continue
             case .failure(let failure) where failure.code == .connectionLost && mayRepeat:
@@ -187,12 +191,12 @@ extension ZooKeeperClient {
     func unexpected(_ request: Request) -> ZooKeeperError {
         ZooKeeperError(
             .internalInconsistency, operation: request.operation, path: request.path,
-            detail: "an answer of the wrong kind")
+            detail: "the response type does not match the request")
     }
 }
 
 extension ZooKeeperError.Code {
-    /// Whether the session has ended but the client continues with another one.
+    /// Whether this error ends the current session but leaves the client open, so that it starts a new session.
     var endsSession: Bool {
         switch self {
         case .sessionExpired, .authenticationFailed, .notZooKeeper: true

@@ -1,8 +1,8 @@
 extension ZooKeeperClient {
-    /// Creates the znode that `configuration` names as the root of the client, along with any missing parents. An
-    /// existing znode is left as it is.
+    /// Creates the chroot znode specified in `configuration`, along with any missing parents. An existing znode is left
+    /// unchanged.
     ///
-    /// Call this before ``connect(_:)``. You may do so at every start of your program:
+    /// Call this method before ``connect(_:)``. It is safe to call every time your application starts:
     ///
     /// ```swift
     /// let configuration = ZooKeeperClient.Configuration(servers: "zk1:2181,zk2:2181/shop")
@@ -10,14 +10,14 @@ extension ZooKeeperClient {
     /// let client = try await ZooKeeperClient.connect(configuration)
     /// ```
     ///
-    /// The root is persistent. If a client without a root has created the znode, as the parent of a lock, it is a
-    /// container instead: the servers delete it some time after its last child, and the next ``connect(_:)`` fails with
-    /// ``ZooKeeperError/Code/chrootMissing``.
+    /// The chroot is created as a persistent znode. However, if a client without a chroot has already created it as the
+    /// parent of a lock, it is a container. The servers delete a container some time after its last child is deleted,
+    /// and the next ``connect(_:)`` then fails with ``ZooKeeperError/Code/chrootMissing``.
     ///
     /// - Parameters:
-    ///   - configuration: the configuration whose root is created.
-    ///   - acl: the access rights on the root, if it is created. Missing parents are open to everybody.
-    /// - Throws: ``ZooKeeperError``, as ``connect(_:)`` and ``ensureExists(_:mode:acl:)`` do.
+    ///   - configuration: The configuration that specifies the chroot.
+    ///   - acl: The ACL for the chroot znode, if it is created. Missing parents are created with an open ACL.
+    /// - Throws: Any ``ZooKeeperError`` thrown by ``connect(_:)`` or ``ensureExists(_:mode:acl:)``.
     public static func createRoot(
         _ configuration: Configuration, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
@@ -25,12 +25,13 @@ extension ZooKeeperClient {
         let root = servers.chroot
         guard root != .root else { return }
         servers.chroot = .root
-        var outside = configuration
-        outside.servers = servers.description
-        try await connect(outside).close(afterCreating: root, acl: acl)
+        var withoutChroot = configuration
+        withoutChroot.servers = servers.description
+        try await connect(withoutChroot).close(afterCreating: root, acl: acl)
     }
 
-    /// Creates the root of other clients, along with any missing parents, and closes this client in any case.
+    /// Creates a znode for other clients to use as their chroot, along with any missing parents, and then closes this
+    /// client, even if the creation fails.
     package func close(afterCreating root: NodePath, acl: [ACL]) async throws(ZooKeeperError) {
         do throws(ZooKeeperError) {
             try await ensureExists(root, mode: .persistent, acl: acl)

@@ -1,7 +1,7 @@
 #if ServiceLifecycleSupport
 public import ServiceLifecycle
 
-/// A client is a service: it can be part of a `ServiceGroup`, ahead of the services that use it. When the group shuts
-/// down, those end first, and the client after them; see ``run()``.
+/// A client can run as a service in a `ServiceGroup`. List it before the services that use it, so that the group shuts
+/// them down first and the client last. See ``run()``.
 extension ZooKeeperClient: Service {}
 #endif

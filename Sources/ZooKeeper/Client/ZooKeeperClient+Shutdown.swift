@@ -2,14 +2,14 @@ import Locking
 import Logging
 
 extension ZooKeeperClient {
-    /// Returns when the client is closed.
+    /// Suspends until the client is closed.
     ///
-    /// A client also works without this method. Use it where each component of an application has a task that lives as
-    /// long as the component does. In a `ServiceGroup`, a graceful shutdown has the effect of ``shutDown()``.
+    /// Calling this method is optional. Use it in applications that run each component in a long-lived task. In a
+    /// `ServiceGroup`, a graceful shutdown has the same effect as ``shutDown()``.
     ///
     /// If the calling task is cancelled, the client stops its holders and then closes. Their leases are reported as
-    /// lost, which cancels their bodies, but the session stays open until those bodies have ended. Other clients
-    /// therefore do not acquire a lock while its holder is still stopping. The wait is limited to one
+    /// lost, which cancels their bodies, but the session stays open until those bodies have ended. This prevents other
+    /// clients from acquiring a lock while its holder is still stopping. The client waits for at most one
     /// ``sessionTimeout``.
     public func run() async {
         await ServiceShutdown.whileObserved {
@@ -20,16 +20,17 @@ extension ZooKeeperClient {
         await stopHoldersAndClose()
     }
 
-    /// Closes the client after the holders of its locks have finished.
+    /// Closes the client gracefully, after the current lock holders have finished.
     ///
-    /// - Waits for a lock, permits, a leadership, a batch or a turn end with ``ZooKeeperError/Code/closed``, and so
-    ///   does every later attempt. Calls from inside a holder's body are exempt, so that the holder can finish.
-    /// - Bodies that run under a lock keep running, and their requests are served. Bodies of leaders are cancelled.
-    /// - When all holders have released their locks, the session ends and the client closes. The next holders begin
-    ///   immediately, instead of after the session timeout.
+    /// - Calls that are waiting for a lock, permits, leadership, a batch or a turn fail with
+    ///   ``ZooKeeperError/Code/closed``, and so do all later attempts. Calls made inside a holder's body are exempt, so
+    ///   that the holder can finish.
+    /// - Bodies that hold a lock keep running and can still make requests. The bodies of elected leaders are cancelled.
+    /// - When all holders have released their locks, the session ends and the client closes. Other clients can acquire
+    ///   the locks immediately, without waiting for the session to time out.
     ///
-    /// The wait has no time limit. If you cancel the calling task, the remaining holders are stopped as described for
-    /// ``run()``.
+    /// This method waits indefinitely. If you cancel the calling task, the remaining holders are stopped as described
+    /// in ``run()``.
     ///
     /// When you call this method from a holder's body, it starts the shutdown and returns without waiting, because the
     /// client cannot close until that body has ended.
@@ -76,7 +77,8 @@ extension ZooKeeperClient {
         return keeper.currentSession?.beginShutdown(stage)
     }
 
-    /// Calls `handler` when a shutdown begins or the current session ends, or immediately if the client is closed.
+    /// Calls `handler` when a shutdown begins or the current session ends. If the client is already closed, the handler
+    /// is called immediately.
     ///
     /// - Returns: A function that removes the handler.
     package func onShutdownOrSessionEnd(_ handler: @escaping @Sendable () -> Void) -> () -> Void {
@@ -97,9 +99,10 @@ extension ZooKeeperClient {
     /// Whether a shutdown has begun, either gracefully or by stopping the holders.
     package var isShuttingDown: Bool { keeper.core.withLock { $0.shutdownStage != nil } }
 
-    /// Returns whether the client's shutdown ends a wait.
+    /// Returns whether a waiter must stop waiting because the client is shutting down.
     ///
-    /// - Parameter isForHolder: Whether the wait is made from a holder's body, which a graceful shutdown lets finish.
+    /// - Parameter isForHolder: Whether the waiter runs inside a holder's body. A graceful shutdown lets such waiters
+    ///   continue so that the holder can finish.
     package func shutdownEndsWait(isForHolder: Bool) -> Bool {
         let stage = keeper.core.withLock(\.shutdownStage)
         return stage == .closing || stage == .draining && !isForHolder

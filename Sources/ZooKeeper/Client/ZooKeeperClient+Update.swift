@@ -1,25 +1,26 @@
 /// Methods that write the data of a znode whether or not it exists.
 extension ZooKeeperClient {
-    /// Replaces the data of a znode, or creates the znode if it does not exist, along with any missing parents. These
-    /// are persistent, and open to everybody.
+    /// Replaces the data of a znode, or creates the znode if it does not exist. Any missing parents are created as
+    /// persistent znodes with an open ACL.
     ///
     /// ```swift
     /// try await client.setOrCreate(NodePath("/settings/colour"), data: Array("blue".utf8))
     /// ```
     ///
-    /// If the answer is lost with the connection, this method reads the znode. If it has the new data, the method
-    /// returns. Other data may have been written later by another client; so it is not replaced, and the error is
-    /// thrown.
+    /// If the connection is lost before the response arrives, this method reads the znode and returns normally if it
+    /// contains the new data. Any other data may come from a later write by another client, so the method throws the
+    /// original error instead of overwriting it.
     ///
-    /// Servers delete a container after its last child, and its data with it. Locks make containers of the znodes above
-    /// them that are missing. So create a znode for data before you lock something below it.
+    /// Locks create their missing parent znodes as containers, and the servers delete a container, including its data,
+    /// after its last child is deleted. To store data in an ancestor of a lock path, create that znode before you use
+    /// the lock.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - data: the new data.
-    ///   - acl: the access rights on the znode, if it is created.
-    /// - Throws: ``ZooKeeperError``, as ``createIfMissing(_:data:mode:acl:)`` does. If `outcomeIsUnknown` is set, the
-    ///   data may have been written.
+    ///   - path: The path of the znode.
+    ///   - data: The new data.
+    ///   - acl: The ACL for the znode, if it is created.
+    /// - Throws: Any ``ZooKeeperError`` thrown by ``createIfMissing(_:data:mode:acl:)``. If `outcomeIsUnknown` is set,
+    ///   the data may have been written.
     public func setOrCreate(
         _ path: NodePath,
         data: [UInt8],
@@ -40,8 +41,8 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Replaces the data of a znode with what `change` returns, without losing changes that other clients make at the
-    /// same time. Creates the znode and any missing parents, as ``setOrCreate(_:data:acl:)`` does.
+    /// Replaces the data of a znode with the result of `change`, without losing concurrent updates by other clients.
+    /// Like ``setOrCreate(_:data:acl:)``, this method creates the znode and its parents if they are missing.
     ///
     /// ```swift
     /// try await client.update(NodePath("/visitors")) { data in
@@ -51,13 +52,13 @@ extension ZooKeeperClient {
     /// ```
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - acl: the access rights on the znode, if it is created.
-    ///   - change: receives the current data, or `nil` if the znode does not exist, and returns the new data. Called
-    ///     again with the latest data whenever another client has changed it first.
-    /// - Returns: the data that was written.
-    /// - Throws: what `change` throws; otherwise ``ZooKeeperError``, as ``createIfMissing(_:data:mode:acl:)`` does. If
-    ///   `outcomeIsUnknown` is set, the change may have been made.
+    ///   - path: The path of the znode.
+    ///   - acl: The ACL for the znode, if it is created.
+    ///   - change: A closure that receives the current data, or `nil` if the znode does not exist, and returns the new
+    ///     data. If another client modifies the znode first, the closure is called again with the latest data.
+    /// - Returns: The data that was written.
+    /// - Throws: Any error thrown by `change`, or any ``ZooKeeperError`` thrown by
+    ///   ``createIfMissing(_:data:mode:acl:)``. If `outcomeIsUnknown` is set, the update may have been applied.
     @discardableResult
     public func update(
         _ path: NodePath,
@@ -65,11 +66,11 @@ extension ZooKeeperClient {
         _ change: ([UInt8]?) throws -> [UInt8]
     ) async throws -> [UInt8] {
         while true {
-            let seen = try await getIfExists(path)
-            let data = try change(seen?.data)
+            let previous = try await getIfExists(path)
+            let data = try change(previous?.data)
             let isWritten =
-                if let seen {
-                    try await replace(path, seen.stat, by: data)
+                if let previous {
+                    try await replace(path, previous.stat, by: data)
                 } else {
                     try await createIfMissing(path, data: data, acl: acl)
                 }
@@ -77,16 +78,18 @@ extension ZooKeeperClient {
         }
     }
 
-    /// - Returns: `false` if the data was not written and has to be read again.
-    private func replace(_ path: NodePath, _ seen: Stat, by data: [UInt8]) async throws(ZooKeeperError) -> Bool {
+    /// Writes `data` if the znode still has the version in `previous`.
+    ///
+    /// - Returns: `false` if the data was not written and the caller must read the znode again.
+    private func replace(_ path: NodePath, _ previous: Stat, by data: [UInt8]) async throws(ZooKeeperError) -> Bool {
         do throws(ZooKeeperError) {
-            try await set(path, data: data, version: seen.version)
+            try await set(path, data: data, version: previous.version)
             return true
         } catch {
             if error.code == .badVersion || error.code == .noNode { return false }
-            // If the version has changed, that may be due to this write or to another client's.
-            guard let now = try await look(at: path, afterLosing: error), now.stat.czxid == seen.czxid,
-                now.stat.version == seen.version
+            // Retry only if the znode is unchanged. A new version could come from this write or from another client's.
+            guard let current = try await look(at: path, afterLosing: error), current.stat.czxid == previous.czxid,
+                current.stat.version == previous.version
             else { throw error }
             return false
         }

@@ -1,36 +1,36 @@
 extension ZooKeeperClient {
-    /// Reads the data of a znode and sets a watch for the next change of the data or the deletion of the znode.
+    /// Reads the data of a znode and sets a watch that fires when the data changes or the znode is deleted.
     ///
-    /// - Throws: what ``get(_:)`` throws, and `tooManyWatches`. After an error, no watch is set.
+    /// - Throws: Any error thrown by ``get(_:)``, or `tooManyWatches`. If this method throws, no watch is set.
     public func getAndWatch(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat, watch: Watch)
     {
-        let (reply, watch) = try await watching(path, .get) { .get(path, watch: $0) }
+        let (reply, watch) = try await performAndWatch(path, .get) { .get(path, watch: $0) }
         guard case .data(let data, let stat) = reply else { throw unexpected(.get(path, watch: nil)) }
         return (data, stat, watch)
     }
 
-    /// Returns the `Stat` of a znode, or `nil` if the znode does not exist, and sets a watch for its creation, the next
-    /// change of its data, or its deletion.
+    /// Returns the `Stat` of a znode, or `nil` if the znode does not exist, and sets a watch that fires when the znode
+    /// is created or deleted or its data changes.
     ///
-    /// If the znode is missing, the server keeps the watch until the znode is created. Prefer ``getAndWatch(_:)`` if
-    /// you are only interested in znodes that exist.
+    /// If the znode does not exist, the server keeps the watch until the znode is created. Prefer ``getAndWatch(_:)``
+    /// if you only need to watch existing znodes.
     public func existsAndWatch(_ path: NodePath) async throws(ZooKeeperError) -> (stat: Stat?, watch: Watch) {
-        let (reply, watch) = try await watching(path, .exists) { .exists(path, watch: $0) }
+        let (reply, watch) = try await performAndWatch(path, .exists) { .exists(path, watch: $0) }
         guard case .stat(let stat) = reply else { return (nil, watch) }
         return (stat, watch)
     }
 
-    /// Returns the names of a znode's children and sets a watch for the next child that is created or deleted, or the
-    /// deletion of the znode itself.
+    /// Returns the names of a znode's children and sets a watch that fires when a child is created or deleted, or when
+    /// the znode itself is deleted.
     ///
-    /// - Throws: what ``children(_:)`` throws, and `tooManyWatches`. After an error, no watch is set.
+    /// - Throws: Any error thrown by ``children(_:)``, or `tooManyWatches`. If this method throws, no watch is set.
     public func childrenAndWatch(_ path: NodePath) async throws(ZooKeeperError) -> (names: [String], watch: Watch) {
-        let (reply, watch) = try await watching(path, .children) { .children(path, watch: $0) }
+        let (reply, watch) = try await performAndWatch(path, .children) { .children(path, watch: $0) }
         guard case .children(let names, _) = reply else { throw unexpected(.children(path, watch: nil)) }
         return (names, watch)
     }
 
-    private func watching(
+    private func performAndWatch(
         _ path: NodePath, _ kind: Session.WatchKind, _ request: (WatchID) -> Request
     ) async throws(ZooKeeperError) -> (Reply, Watch) {
         try await perform("watch", path, mayRepeat: true) { session, deadline in
@@ -50,15 +50,15 @@ extension ZooKeeperClient {
     }
 }
 
-/// A watch on a znode, which reports one event.
+/// A one-shot watch on a znode.
 ///
-/// A watch survives lost connections: changes that happened in between are reported after reconnecting. No event is
-/// missed while the session lasts, with one exception: a znode that was created *and* deleted while the client was
-/// disconnected is not reported.
+/// A watch survives a lost connection, and reports changes made during the outage once the client has reconnected. No
+/// event is missed while the session is alive, with one exception: a znode that is both created *and* deleted while the
+/// client is disconnected is not reported.
 ///
-/// This relies on the next server taking over the watches. A server that refuses requests because it is too busy
-/// (`-Dzookeeper.throttled_op_wait_time`, off by default) may refuse that as well, without an error, and the watch then
-/// never reports anything. Locks do not depend on it, since they read again after each lost connection.
+/// This depends on the new server accepting the client's request to restore its watches. A server that throttles
+/// requests under load (`-Dzookeeper.throttled_op_wait_time`, off by default) may silently drop that request, in which
+/// case the watch never fires. Locks are not affected, because they read again after every lost connection.
 public final class Watch: Sendable {
     /// The path of the watched znode.
     public let path: NodePath
@@ -71,8 +71,8 @@ public final class Watch: Sendable {
         self.session = session
         let outcome = Promise<Result<WatchEvent, RequestFailure>>()
         self.outcome = outcome
-        id = try session.reserveWatch(on: path, by: kind) { news in
-            outcome.resolve(news.map { WatchEvent($0.kind, path: path) })
+        id = try session.reserveWatch(on: path, by: kind) { notification in
+            outcome.resolve(notification.map { WatchEvent($0.kind, path: path) })
         }
     }
 
@@ -80,10 +80,11 @@ public final class Watch: Sendable {
         session.forgetWatch(id)
     }
 
-    /// Waits for the event and returns it. Any number of tasks may call this, even after the event has arrived.
+    /// Waits for the watch to fire and returns the event. Any number of tasks can call this method, even after the
+    /// event has arrived.
     ///
-    /// - Throws: ``ZooKeeperError``: `sessionExpired` or `closed` if the session ends first; `cancelled` if the calling
-    ///   task is cancelled, which leaves the watch in place.
+    /// - Throws: ``ZooKeeperError`` with the code `sessionExpired` or `closed` if the session ends first, or
+    ///   `cancelled` if the calling task is cancelled. Cancellation does not remove the watch.
     public func event() async throws(ZooKeeperError) -> WatchEvent {
         switch await outcome.valueUnlessCancelled() {
         case .success(let event): return event

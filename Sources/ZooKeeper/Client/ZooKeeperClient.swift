@@ -1,7 +1,7 @@
 package import Locking
 import Logging
 
-/// A client of a ZooKeeper ensemble.
+/// A client for a ZooKeeper ensemble.
 ///
 /// ```swift
 /// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181")) { client in
@@ -9,21 +9,21 @@ import Logging
 /// }
 /// ```
 ///
-/// When it loses its connection, the client reconnects by itself, to any of the servers. It repeats reads that were
-/// lost with the connection, within their `requestTimeout`. It does not repeat writes, since the server may have
-/// executed them; see ``ZooKeeperError/outcomeIsUnknown``.
+/// If the connection is lost, the client automatically reconnects to any of the servers. Reads that were in flight are
+/// retried until their `requestTimeout` expires. Writes are not retried, because the server may already have executed
+/// them; see ``ZooKeeperError/outcomeIsUnknown``.
 ///
-/// When the session expires, its watches and the writes that were already sent fail with `sessionExpired`, and the
-/// client opens a new session by itself. ``states`` reports both.
+/// If the session expires, its watches and any writes that were already sent fail with `sessionExpired`, and the client
+/// automatically opens a new session. ``states`` reports both the expiry and the new session.
 ///
-/// Any request may throw `requestTimedOut`, `throttled`, `closed` or `cancelled`. A write may also throw
-/// `connectionLost`, or the error that ended its session, such as `sessionExpired`.
+/// Some errors are common to all requests. Any request can throw `requestTimedOut`, `throttled`, `closed` or
+/// `cancelled`. A write can also throw `connectionLost`, or the error that ended its session, such as `sessionExpired`.
 public final class ZooKeeperClient: Sendable {
     /// The settings that the client was created with.
     public let configuration: Configuration
     let keeper: SessionKeeper
     package let serverClock = ServerClock()
-    /// What a module that builds on this one keeps with each client.
+    /// Storage in which a dependent module can keep its per-client state.
     package let attachment = Locked<(any Sendable)?>(nil)
     package let bodyCancellations = BodyCancellations()
 
@@ -38,19 +38,23 @@ public final class ZooKeeperClient: Sendable {
         keeper.close()
     }
 
-    /// Connects to the ensemble and returns when a server has answered a first request.
+    /// Connects to the ensemble and returns once a server has responded to an initial request.
     ///
-    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString` or `invalidTimeout` before anything is tried;
-    ///   `hostNotFound`, `connectTimedOut`, `notZooKeeper`, `chrootMissing` or `authenticationFailed` if connecting
-    ///   fails; `cancelled` if the calling task is cancelled. After an error, nothing is left of the client.
+    /// If this method throws, it leaves no client behind that you would need to close.
+    ///
+    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString` or `invalidTimeout` if the configuration is
+    ///   invalid, in which case no connection is attempted; `hostNotFound`, `connectTimedOut`, `notZooKeeper`,
+    ///   `chrootMissing` or `authenticationFailed` if connecting fails; or `cancelled` if the calling task is
+    ///   cancelled.
     public static func connect(_ configuration: Configuration) async throws(ZooKeeperError) -> ZooKeeperClient {
         try await connect(configuration, makeTransport: nil)
     }
 
     /// Creates a client that connects in the background.
     ///
-    /// Requests wait for the first connection, each for at most the `requestTimeout` of the configuration. If there is
-    /// none, the client goes on trying, and writes to its log why. Use ``connect(_:)`` to learn of it by an error.
+    /// Each request waits for the first connection for up to the configured `requestTimeout`. If the client cannot
+    /// connect, it logs the reason and keeps trying. Use ``connect(_:)`` instead if you want a connection failure to
+    /// throw an error.
     ///
     /// ```swift
     /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181"))
@@ -58,13 +62,13 @@ public final class ZooKeeperClient: Sendable {
     /// ```
     ///
     /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString`, `invalidTimeout` or `invalidArgument` if a
-    ///   setting is wrong.
+    ///   setting is invalid.
     public convenience init(_ configuration: Configuration) throws(ZooKeeperError) {
         try self.init(configuration, makeTransport: nil)
     }
 
-    /// Connects over a transport that `makeTransport` creates for each session. The addresses in the configuration are
-    /// then ignored. If `makeTransport` is `nil`, connects over the C client.
+    /// Connects using a transport that `makeTransport` creates for each session, ignoring the addresses in the
+    /// configuration. If `makeTransport` is `nil`, the C client is used.
     package static func connect(
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
@@ -79,10 +83,10 @@ public final class ZooKeeperClient: Sendable {
         }
     }
 
-    /// Connects, runs `body` with the client, and closes the client in any case.
+    /// Connects, runs `body` with the client, and then closes the client, even if `body` throws.
     ///
-    /// If a task that outlives `body` still holds a lock, the client stops that holder before it closes, as described
-    /// for ``run()``.
+    /// If a task that outlives `body` still holds a lock, the client stops that holder before closing, as described in
+    /// ``run()``.
     ///
     /// - Throws: Any error thrown by ``connect(_:)`` or by `body`.
     public static func with<R>(
@@ -110,13 +114,13 @@ public final class ZooKeeperClient: Sendable {
     /// Ends the session and closes the client. The servers delete the session's ephemeral znodes, and every pending
     /// request and watch fails with ``ZooKeeperError/Code/closed``.
     ///
-    /// If the client has lost its connection, this waits up to a second for the next one. If there is none, or if the
-    /// server takes more than a second to answer, the servers may not learn that the session is over. Its ephemeral
-    /// znodes then stay for the rest of the session timeout.
+    /// If the client is disconnected, this method waits up to one second for it to reconnect. If it does not reconnect,
+    /// or if the server takes more than one second to respond, the servers may not be notified that the session has
+    /// ended. The ephemeral znodes then remain until the session times out.
     ///
-    /// Returns within seven seconds, when all threads of the client have ended, except for one that still looks up host
-    /// names. You may call this any number of times, and from several tasks at once. Cancelling the calling task does
-    /// not cut it short.
+    /// This method returns within seven seconds. By then all of the client's threads have exited, except for one that
+    /// may still be resolving host names. It is safe to call more than once and from several tasks concurrently.
+    /// Cancelling the calling task does not interrupt it.
     ///
     /// This method does not wait for holders, so another client may acquire a lock while its previous holder is still
     /// stopping. Use ``shutDown()`` to let holders finish first.
@@ -128,19 +132,21 @@ public final class ZooKeeperClient: Sendable {
     /// Replaces the list of servers that the client connects to, without ending the session. Use this when the ensemble
     /// has grown, shrunk or moved.
     ///
-    /// The client disconnects from a server that is not in the new list. It may also move to another server for
-    /// balance. If calls overlap, the list of the one that began last applies, unless that call throws.
+    /// If the current server is not in the new list, the client disconnects from it. The client may also switch servers
+    /// to balance the load. If calls overlap, the call that started last determines the list, unless that call throws.
     ///
-    /// - Parameter servers: the members of the ensemble, as in ``Configuration/servers``, with the same root or none.
-    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString`, or `hostNotFound` if no name resolves within
-    ///   the `connectTimeout`; `cancelled` or `closed` if that ends the lookup. Nothing has changed then.
+    /// - Parameter servers: The members of the ensemble, in the format of ``Configuration/servers``. The chroot must
+    ///   either be omitted or match the current one.
+    /// - Throws: ``ZooKeeperError`` with the code `invalidConnectString`; `hostNotFound` if no host name resolves
+    ///   within the `connectTimeout`; or `cancelled` or `closed` if the task is cancelled or the client is closed
+    ///   during the lookup. If this method throws, the list is unchanged.
     public func updateServers(_ servers: String) async throws(ZooKeeperError) {
         var parsed = try ConnectString(servers)
         let chroot = keeper.servers.chroot
         guard parsed.chroot == .root || parsed.chroot == chroot else {
             throw ZooKeeperError(
                 .invalidConnectString, operation: "update servers",
-                detail: "the root of a client cannot be changed: it is '\(chroot)', not '\(parsed.chroot)'")
+                detail: "the chroot cannot be changed from '\(chroot)' to '\(parsed.chroot)'; create a new client")
         }
         parsed.chroot = chroot
         try await keeper.update(parsed)
@@ -148,8 +154,8 @@ public final class ZooKeeperClient: Sendable {
 
     /// A sequence of the client's states, beginning with the current one.
     ///
-    /// Each call returns an independent sequence, which ends after ``SessionState/closed``. A reader that falls more
-    /// than 256 states behind misses the oldest.
+    /// Each access returns an independent sequence, which ends after ``SessionState/closed``. If a consumer falls more
+    /// than 256 states behind, the oldest states are dropped.
     public var states: some AsyncSequence<SessionState, Never> & Sendable {
         keeper.broadcast.states()
     }
@@ -157,14 +163,15 @@ public final class ZooKeeperClient: Sendable {
     /// The current state of the client.
     public var state: SessionState { keeper.broadcast.state }
 
-    /// The session timeout that the servers agreed to; before the first connection, that of the ``configuration``.
+    /// The session timeout negotiated with the servers. Before the first connection, this is the timeout requested in
+    /// the ``configuration``.
     public var sessionTimeout: Duration { keeper.currentSession?.timeout ?? configuration.sessionTimeout }
 
-    /// The server that this client is connected to, as a numeric address and a port, or `nil` while there is no
-    /// connection.
+    /// The numeric address and port of the server that this client is connected to, or `nil` while it is disconnected.
     public var connectedServer: String? { keeper.currentSession?.server }
 
-    /// The ID of the current session, as in the servers' logs and in `Stat.ephemeralOwner`, or `nil` between sessions.
+    /// The ID of the current session, or `nil` between sessions. The same ID appears in the server logs and in
+    /// `Stat.ephemeralOwner`.
     public var sessionID: Int64? {
         guard let session = keeper.currentSession, case let id = session.id, id != 0 else { return nil }
         return id

@@ -1,10 +1,10 @@
-/// An entry of a znode's access control list: what somebody may do with the znode.
+/// An entry in a znode's access control list, which grants a set of permissions to an identity.
 public struct ACL: Hashable, Sendable {
     /// The operations that an entry allows.
     public struct Permissions: OptionSet, Hashable, Sendable {
-        /// The permissions as ZooKeeper numbers them, one bit each.
+        /// The permissions as a ZooKeeper bit mask.
         public let rawValue: Int32
-        /// Creates permissions from their bits.
+        /// Creates a set of permissions from a bit mask.
         public init(rawValue: Int32) { self.rawValue = rawValue }
 
         /// Permission to read the data and list the children.
@@ -23,12 +23,13 @@ public struct ACL: Hashable, Sendable {
 
     /// The operations that the entry allows.
     public var permissions: Permissions
-    /// The authentication scheme: `world`, `auth`, `digest`, `ip`, `x509` or one that the servers were extended with.
+    /// The authentication scheme: `world`, `auth`, `digest`, `ip`, `x509`, or a custom scheme installed on the servers.
     public var scheme: String
-    /// The user or host that the entry applies to, in the notation of the scheme.
+    /// The user or host that the entry applies to, in the format that the scheme defines.
     ///
-    /// `anyone` for `world`, empty for `auth`, and for `digest` what ``digest(_:user:password:)`` computes. For
-    /// `digest`, a plain password is refused with ``ZooKeeperError/Code/invalidACL``, since nobody could match it.
+    /// The ID is `anyone` for the `world` scheme and empty for `auth`. For `digest`, use ``digest(_:user:password:)``
+    /// to compute it. A `digest` ID that contains a plain-text password could never match a client, so it is rejected
+    /// with ``ZooKeeperError/Code/invalidACL``.
     public var id: String
 
     /// Creates an entry from its parts. See ``open``, ``readable``, ``creator`` and ``digest(_:user:password:)`` for
@@ -39,11 +40,11 @@ public struct ACL: Hashable, Sendable {
         self.id = id
     }
 
-    /// Allows everybody everything.
+    /// Grants all permissions to all clients.
     public static let open = ACL(.all, scheme: "world", id: "anyone")
-    /// Allows everybody to read.
+    /// Grants read permission to all clients.
     public static let readable = ACL(.read, scheme: "world", id: "anyone")
-    /// Allows everything to the user who creates the znode, as authenticated with the servers.
+    /// Grants all permissions to the authenticated user who creates the znode.
     public static let creator = ACL(.all, scheme: "auth", id: "")
 
     /// Grants `permissions` to clients that authenticate with this name and password, as with
@@ -54,25 +55,27 @@ public struct ACL: Hashable, Sendable {
     /// options.acl = [.digest(user: "shop", password: "secret"), .readable]
     /// ```
     ///
-    /// Unlike ``creator``, this may name a user other than that of the client that creates the znode.
+    /// Unlike ``creator``, this entry can specify a user other than the one who creates the znode.
     ///
-    /// The password itself is not sent. The ``id`` consists of the name and the SHA-1 of name and password in Base64,
-    /// which is what the servers expect unless they are configured for another hash
+    /// The password itself is not sent. The ``id`` consists of the user name and the Base64-encoded SHA-1 hash of the
+    /// name and password. Servers expect this format unless they are configured to use another hash algorithm
     /// (`zookeeper.DigestAuthenticationProvider.digestAlg`).
     public static func digest(_ permissions: Permissions = .all, user: String, password: String) -> ACL {
         ACL(permissions, scheme: "digest", id: Digest.id(Credential.digest(user: user, password: password).data))
     }
 
-    /// The reason why the entry can never match anybody, or `nil` if the servers may accept it. Does not repeat the ID,
-    /// which may be a password.
+    /// The reason why the entry can never match a client, or `nil` if the servers may accept it. The message omits the
+    /// ID, which may contain a password.
     var flaw: String? {
-        if scheme.utf8.contains(0) || id.utf8.contains(0) { return "a scheme or an id has a NUL character" }
+        if scheme.utf8.contains(0) || id.utf8.contains(0) {
+            return "the scheme and the ID must not contain a NUL character"
+        }
         switch scheme {
         case "digest" where !Digest.isID(id):
-            return "the id of a digest is the user and a hash, not a password, which nobody could match: "
+            return "a digest ID must contain a user name and a hash, not a plain-text password: "
                 + "use ACL.digest(user:password:), or ACL.creator for the client's own user"
         case "world" where id != "anyone":
-            return "the scheme 'world' allows only the id 'anyone'"
+            return "the scheme 'world' allows only the ID 'anyone'"
         default:
             return nil
         }
@@ -80,12 +83,12 @@ public struct ACL: Hashable, Sendable {
 }
 
 extension [ACL] {
-    /// What the entries allow, each to somebody.
+    /// The union of the permissions of all entries, regardless of which identities they apply to.
     var granted: ACL.Permissions { reduce(into: []) { $0.formUnion($1.permissions) } }
 }
 
 extension ACL.Permissions {
-    /// The names of the permissions, for people.
+    /// A human-readable list of the permission names.
     var names: String {
         let all: [(ACL.Permissions, String)] = [
             (.read, "read"), (.write, "write"), (.create, "create"), (.delete, "delete"), (.admin, "admin"),

@@ -1,4 +1,4 @@
-/// The servers of an ensemble and the root of a client, as in `zk1:2181,zk2:2181,[::1]:2181/app`.
+/// A parsed list of servers with an optional chroot, such as `zk1:2181,zk2:2181,[::1]:2181/app`.
 struct ConnectString: Hashable, Sendable {
     struct Server: Hashable, Sendable, CustomStringConvertible {
         /// A host name or a numeric address, without brackets.
@@ -12,25 +12,25 @@ struct ConnectString: Hashable, Sendable {
     /// The znode that this client sees as `/`.
     var chroot: NodePath
 
-    /// Parses `text` by stricter rules than those of the C client, which accepts a port of 99999 and, given only `/`,
-    /// waits forever.
+    /// Parses `text` more strictly than the C client, which accepts port 99999 and waits indefinitely if the string is
+    /// just `/`.
     ///
-    /// Ignores empty items and spaces around them. An IPv6 address is written as `[address]:port`.
+    /// Empty items and spaces around items are ignored. An IPv6 address is written as `[address]:port`.
     /// - Throws: ``ZooKeeperError/Code/invalidConnectString``.
     init(_ text: String) throws(ZooKeeperError) {
-        func refuse(_ reason: String) -> ZooKeeperError {
-            // What stands before an `@` is mostly a password, which belongs into no log.
-            let shown = text.contains("@") ? "write host:port/chroot, and a user and a password as credentials" : reason
+        func invalid(_ reason: String) -> ZooKeeperError {
+            // The text before an `@` is usually a password, which must not appear in logs.
+            let shown = text.contains("@") ? "use host:port/chroot; pass the user and password as credentials" : reason
             return ZooKeeperError(.invalidConnectString, operation: "connect", detail: shown)
         }
         if let index = text.unicodeScalars.firstIndex(where: { $0.value < 0x20 || $0.value == 0x7F }) {
             let offset = text.utf8.distance(from: text.startIndex, to: index)
-            throw refuse("control character at byte \(offset) of '\(text.printable)'")
+            throw invalid("control character at byte \(offset) of '\(text.printable)'")
         }
         if text.contains("://") {
-            throw refuse("remove the scheme from '\(text.printable)': write host:port,host:port/chroot")
+            throw invalid("remove the scheme from '\(text.printable)': use host:port,host:port/chroot")
         }
-        if text.contains(";") { throw refuse("separate hosts with ',' in '\(text.printable)'") }
+        if text.contains(";") { throw invalid("separate hosts with ',' in '\(text.printable)'") }
 
         let slash = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
         servers = []
@@ -39,43 +39,47 @@ struct ConnectString: Hashable, Sendable {
             if item.isEmpty { continue }
             switch ConnectString.server(item) {
             case .success(let server): if !servers.contains(server) { servers.append(server) }
-            case .failure(let flaw): throw refuse(flaw.reason)
+            case .failure(let error): throw invalid(error.reason)
             }
         }
         guard !servers.isEmpty else {
-            throw refuse(text.isEmpty ? "it is empty: write host:port" : "no hosts in '\(text.printable)'")
+            throw invalid(
+                text.isEmpty ? "the connect string is empty: use host:port" : "no hosts in '\(text.printable)'")
         }
         do {
             chroot = slash == text.endIndex ? .root : try NodePath(String(text[slash...].trimmed))
         } catch {
-            throw refuse("bad chroot: \(error.detail)")
+            throw invalid("bad chroot: \(error.detail)")
         }
     }
 
-    private struct Flaw: Error { var reason: String }
+    private struct ValidationError: Error { var reason: String }
 
-    private static func server(_ item: Substring) -> Result<Server, Flaw> {
+    private static func server(_ item: Substring) -> Result<Server, ValidationError> {
         guard let colon = item.lastIndex(of: ":"), !item.hasSuffix("]") else {
-            return .failure(Flaw(reason: "missing port in '\(String(item).printable)'"))
+            return .failure(ValidationError(reason: "missing port in '\(String(item).printable)'"))
         }
         let portText = item[item.index(after: colon)...]
         guard !portText.isEmpty, portText.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }),
             let port = Int(portText), (1...65535).contains(port)
         else {
-            return .failure(Flaw(reason: "bad port '\(portText)' in '\(String(item).printable)': use 1 to 65535"))
+            return .failure(
+                ValidationError(reason: "bad port '\(portText)' in '\(String(item).printable)': use 1 to 65535"))
         }
         var host = item[..<colon]
         if host.hasPrefix("[") {
             guard host.hasSuffix("]") else {
-                return .failure(Flaw(reason: "missing ']' in '\(String(item).printable)'"))
+                return .failure(ValidationError(reason: "missing ']' in '\(String(item).printable)'"))
             }
             host = host.dropFirst().dropLast()
         } else if host.contains(":") {
-            return .failure(Flaw(reason: "write an IPv6 address in brackets: '[\(host)]:\(port)'"))
+            return .failure(ValidationError(reason: "write an IPv6 address in brackets: '[\(host)]:\(port)'"))
         }
-        guard !host.isEmpty else { return .failure(Flaw(reason: "missing host in '\(String(item).printable)'")) }
+        guard !host.isEmpty else {
+            return .failure(ValidationError(reason: "missing host in '\(String(item).printable)'"))
+        }
         guard host.unicodeScalars.allSatisfy({ !$0.properties.isWhitespace && $0 != "[" && $0 != "]" }) else {
-            return .failure(Flaw(reason: "bad host '\(String(host).printable)'"))
+            return .failure(ValidationError(reason: "bad host '\(String(host).printable)'"))
         }
         return .success(Server(host: String(host), port: UInt16(port)))
     }

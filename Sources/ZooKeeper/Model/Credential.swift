@@ -1,21 +1,22 @@
-/// A credential that a client authenticates with, for znodes with restricted access.
+/// A credential that authenticates a client so that it can access znodes protected by an ACL.
 public struct Credential: Hashable, Sendable {
-    /// The authentication scheme: `digest`, or one that the servers were extended with.
+    /// The authentication scheme: `digest`, or a custom scheme installed on the servers.
     public var scheme: String
-    /// The credential in the notation of the scheme; at most 64 KiB.
+    /// The credential, in the format that the scheme defines. The maximum size is 64 KiB.
     public var data: [UInt8]
 
-    /// Creates a credential for any scheme. For a name and a password, use ``digest(user:password:)``.
+    /// Creates a credential for any scheme. For a user name and password, use ``digest(user:password:)``.
     public init(scheme: String, data: [UInt8]) {
         self.scheme = scheme
         self.data = data
     }
 
-    /// Creates a credential from a name and a password.
+    /// Creates a credential from a user name and password.
     ///
-    /// The servers compare a hash of both with the ACL of a znode. Until then, a wrong password goes unnoticed; a
-    /// request that needs the right one fails with ``ZooKeeperError/Code/notAuthorized``. Name and password travel in
-    /// clear text unless the connection is encrypted.
+    /// The servers do not verify the password when the client authenticates. They compare a hash of the name and
+    /// password with the ACL of each znode that the client accesses, so a wrong password is detected only when a
+    /// request fails with ``ZooKeeperError/Code/notAuthorized``. The name and password are sent in plain text unless
+    /// the connection is encrypted.
     public static func digest(user: String, password: String) -> Credential {
         Credential(scheme: "digest", data: [UInt8]("\(user):\(password)".utf8))
     }
@@ -23,10 +24,10 @@ public struct Credential: Hashable, Sendable {
     var flaw: ZooKeeperError? {
         guard !scheme.isEmpty, !scheme.utf8.contains(0) else {
             return ZooKeeperError(
-                .invalidArgument, operation: "authenticate", detail: "the scheme is empty or has a NUL character")
+                .invalidArgument, operation: "authenticate", detail: "the scheme is empty or contains a NUL character")
         }
         guard data.count <= 64 * 1024 else {
-            return ZooKeeperError(.dataTooLarge, operation: "authenticate", detail: "the credential is over 64 KiB")
+            return ZooKeeperError(.dataTooLarge, operation: "authenticate", detail: "the credential exceeds 64 KiB")
         }
         return nil
     }
@@ -36,6 +37,6 @@ extension Credential: CustomStringConvertible, CustomReflectable {
     /// The scheme, without the secret.
     public var description: String { "credential of scheme \(scheme)" }
 
-    /// Has no parts, so that `dump` does not show the secret.
+    /// A mirror with no children, so that `dump` does not reveal the secret.
     public var customMirror: Mirror { Mirror(self, children: []) }
 }

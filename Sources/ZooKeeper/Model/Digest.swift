@@ -1,12 +1,13 @@
-/// The ID that stands for a name and a password in an ACL: `user:` followed by the SHA-1 of `user:password` in Base64.
+/// Computes the ID that represents a user name and password in an ACL: `user:` followed by the Base64-encoded SHA-1
+/// hash of `user:password`.
 package enum Digest {
     package static func id(_ credential: [UInt8]) -> String {
         let user = credential.prefix { $0 != UInt8(ascii: ":") }
         return String(decoding: user, as: UTF8.self) + ":" + base64(sha1(credential))
     }
 
-    /// Returns whether `id` has the form of such an ID: a name, a colon, and a hash in Base64. Servers may be
-    /// configured for a hash other than SHA-1.
+    /// Returns whether `id` is a well-formed digest ID, which consists of a user name, a colon and a Base64-encoded
+    /// hash. Hashes other than SHA-1 are accepted, because servers can be configured to use them.
     static func isID(_ id: String) -> Bool {
         let parts = id.utf8.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty, parts[1].count.isMultiple(of: 4) else { return false }
@@ -18,8 +19,8 @@ package enum Digest {
         return digits.allSatisfy { alphabet.contains($0) }
     }
 
-    /// Returns the SHA-1 of a message, as specified by FIPS 180-4. ZooKeeper prescribes SHA-1; it is implemented here
-    /// so that the client needs no library for it.
+    /// Returns the SHA-1 hash of a message, as specified by FIPS 180-4. ZooKeeper requires SHA-1, and implementing it
+    /// here avoids a dependency.
     static func sha1(_ message: [UInt8]) -> [UInt8] {
         var padded = message + [0x80]
         while padded.count % 64 != 56 { padded.append(0) }

@@ -1,16 +1,16 @@
 extension NodePath {
     /// Returns the reason why `string` is not a valid path, or `nil` if it is one.
     ///
-    /// The rules are those of `PathUtils.validatePath` in the server, plus two that prevent harm: the reserved tree
-    /// `/zookeeper` and the length. The C client silently cuts a string at a NUL character, so that is refused here,
-    /// too.
+    /// This applies the rules of the server's `PathUtils.validatePath` and two additional safeguards: the reserved
+    /// `/zookeeper` tree is rejected, and the length is limited. NUL characters must also be rejected here, because the
+    /// C client silently truncates a string at the first one.
     static func flaw(in string: String) -> String? {
         guard !string.isEmpty else { return "the path is empty" }
-        guard string.utf8.first == UInt8(ascii: "/") else { return "a path begins with '/': '\(string.printable)'" }
+        guard string.utf8.first == UInt8(ascii: "/") else { return "a path must begin with '/': '\(string.printable)'" }
         guard string.utf8.count <= maximumLength else {
-            return "the path has \(string.utf8.count) bytes, at most \(maximumLength) are accepted"
+            return "the path is \(string.utf8.count) bytes, which exceeds the limit of \(maximumLength) bytes"
         }
-        if let flaw = flawedCharacter(in: string) { return flaw }
+        if let reason = flawedCharacter(in: string) { return reason }
         if string == "/" { return nil }
 
         var offset = 1
@@ -18,7 +18,7 @@ extension NodePath {
             defer { offset += component.count + 1 }
             if component.isEmpty {
                 return offset > string.utf8.count - 1
-                    ? "a path does not end with '/': '\(string)'"
+                    ? "a path must not end with '/': '\(string)'"
                     : "empty component at byte \(offset) of '\(string)'"
             }
             if component.elementsEqual(".".utf8) || component.elementsEqual("..".utf8) {
@@ -32,7 +32,7 @@ extension NodePath {
         return nil
     }
 
-    /// Names the first character that ZooKeeper does not allow in a path, or returns `nil`.
+    /// Describes the first character that ZooKeeper does not allow in a path, or returns `nil` if there is none.
     static func flawedCharacter(in string: String) -> String? {
         var offset = 0
         for scalar in string.unicodeScalars {
@@ -52,7 +52,7 @@ extension NodePath {
 }
 
 extension String {
-    /// The string cut to a length that fits an error message, with control characters escaped.
+    /// The string truncated to fit in an error message, with control characters escaped.
     var printable: String {
         let limit = 80
         let text = unicodeScalars.prefix(limit).map { $0.value < 0x20 ? $0.escaped(asASCII: true) : String($0) }

@@ -1,25 +1,26 @@
 /// The absolute path of a znode, such as `/jobs/nightly`. Paths are validated when they are created.
 ///
-/// Paths are compared byte by byte, as the server does: two Unicode spellings of one name are two znodes.
+/// Like the server, this type compares paths byte by byte, so two Unicode normalizations of the same name refer to
+/// different znodes.
 public struct NodePath: Hashable, Sendable {
     /// The path as text, which always begins with `/`.
     public let string: String
 
-    /// The length of the longest path that is accepted, in UTF-8 bytes.
+    /// The maximum length of a path, in UTF-8 bytes.
     ///
-    /// The server has no limit for paths, but it drops the connection when a request exceeds its packet limit, and does
-    /// so again whenever the request is repeated.
+    /// The server does not limit the length of a path, but it drops the connection when a request exceeds its packet
+    /// size limit, and again on every retry of that request.
     public static let maximumLength = 4096
 
-    /// The root of the client, `/`.
+    /// The root path, `/`. For a client with a chroot, this refers to the chroot znode.
     public static let root = NodePath(unchecked: "/")
 
     /// Creates a path from `string`, which must be valid for both the server and the C client.
     ///
-    /// - Throws: ``ZooKeeperError/Code/invalidPath``, with the reason and its position.
+    /// - Throws: ``ZooKeeperError/Code/invalidPath``, with a description of the problem and its position in the string.
     public init(_ string: String) throws(ZooKeeperError) {
-        if let flaw = NodePath.flaw(in: string) {
-            throw ZooKeeperError(.invalidPath, operation: "check path", detail: flaw)
+        if let reason = NodePath.flaw(in: string) {
+            throw ZooKeeperError(.invalidPath, operation: "check path", detail: reason)
         }
         self.string = string
     }
@@ -52,12 +53,12 @@ public struct NodePath: Hashable, Sendable {
         return try NodePath(self == .root ? "/" + name : string + "/" + name)
     }
 
-    /// Returns the path of the child called `name`, which is not checked. It must be a constant, or have come from a
-    /// server.
+    /// Returns the path of the child called `name` without validating the name. The name must be a constant or come
+    /// from a server.
     package func appending(unchecked name: String) -> NodePath {
         string.withBytes { parent in
             name.withBytes { name in
-                // The root ends with its slash.
+                // The root path already ends with a slash.
                 let slash = parent.count > 1 ? 1 : 0
                 let count = parent.count + slash + name.count
                 let path = String(unsafeUninitializedCapacity: count) { path in

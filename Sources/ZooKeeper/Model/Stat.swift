@@ -6,9 +6,9 @@ public struct Stat: Hashable, Sendable {
     public var mzxid: Int64
     /// The ID of the transaction that last changed the list of children.
     public var pzxid: Int64
-    /// The time at which the znode was created, by the server's clock, in milliseconds since 1970.
+    /// The time when the znode was created, in milliseconds since the Unix epoch according to the server's clock.
     public var ctime: Int64
-    /// The time at which the data was last changed, by the server's clock, in milliseconds since 1970.
+    /// The time when the data last changed, in milliseconds since the Unix epoch according to the server's clock.
     public var mtime: Int64
     /// The number of changes to the data.
     public var version: Int32
@@ -23,7 +23,7 @@ public struct Stat: Hashable, Sendable {
     /// The number of children.
     public var numChildren: Int32
 
-    /// Creates a `Stat`, for tests.
+    /// Creates a `Stat` for use in tests.
     public init(
         czxid: Int64 = 0,
         mzxid: Int64 = 0,

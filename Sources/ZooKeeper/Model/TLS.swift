@@ -1,21 +1,21 @@
-/// The files for an encrypted connection. Encryption is not available.
+/// The certificate and key files for a TLS connection. TLS is not supported.
 ///
-/// ``ZooKeeperClient/connect(_:)`` throws ``ZooKeeperError/Code/unimplemented`` if a configuration asks for it. Use a
-/// proxy on this machine instead, such as stunnel.
+/// ``ZooKeeperClient/connect(_:)`` throws ``ZooKeeperError/Code/unimplemented`` if the configuration enables TLS. Use a
+/// local TLS proxy, such as stunnel, instead.
 ///
-/// Debian's build of the C library has no TLS. A build that has it waits for the server in the middle of a call, which
-/// would hold up all sessions of the process and the leases that depend on them.
+/// Debian builds the C library without TLS. Builds that include TLS make blocking calls that wait for the server, which
+/// would stall every session in the process and the leases that depend on them.
 public struct TLS: Hashable, Sendable {
-    /// The file of the certificates that the servers' certificates are checked against, in PEM.
+    /// The PEM file that contains the CA certificates used to verify the servers.
     public var authorityFile: String
-    /// The file of this client's certificate, in PEM.
+    /// The PEM file that contains this client's certificate.
     public var certificateFile: String
-    /// The file of this client's key, in PEM.
+    /// The PEM file that contains this client's private key.
     public var keyFile: String
-    /// The password of the key; empty for none.
+    /// The password for the private key, or an empty string if it has none.
     public var keyPassword: String
 
-    /// Creates settings from the names of the files.
+    /// Creates TLS settings from the given file paths.
     public init(authorityFile: String, certificateFile: String, keyFile: String, keyPassword: String = "") {
         self.authorityFile = authorityFile
         self.certificateFile = certificateFile
@@ -27,18 +27,18 @@ public struct TLS: Hashable, Sendable {
         guard !authorityFile.isEmpty, !certificateFile.isEmpty, !keyFile.isEmpty else {
             return ZooKeeperError(
                 .invalidArgument, operation: "connect",
-                detail: "TLS needs the files of the authority, the certificate and the key")
+                detail: "TLS requires authorityFile, certificateFile and keyFile")
         }
         return ZooKeeperError(
             .unimplemented, operation: "connect",
-            detail: "the C library cannot encrypt without holding up every session: use a TLS proxy on this machine")
+            detail: "TLS is not supported because the C library would block all sessions: use a TLS proxy on this host")
     }
 }
 
 extension TLS: CustomStringConvertible, CustomReflectable {
-    /// The names of the files, without the password.
+    /// The file paths, without the password.
     public var description: String { "TLS with \(authorityFile), \(certificateFile) and \(keyFile)" }
 
-    /// Has no parts, so that `dump` does not show the password.
+    /// A mirror with no children, so that `dump` does not reveal the password.
     public var customMirror: Mirror { Mirror(self, children: []) }
 }

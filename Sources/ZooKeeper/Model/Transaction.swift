@@ -1,4 +1,4 @@
-/// A list of operations that the server executes in order, either all of them or none.
+/// A list of operations that the server executes atomically and in order. If one operation fails, none is applied.
 ///
 /// ```swift
 /// var transaction = Transaction()
@@ -22,13 +22,13 @@ public struct Transaction: Hashable, Sendable {
 
     /// The result of one operation.
     public enum Result: Hashable, Sendable {
-        /// The path of the new znode, including its number if it is sequential.
+        /// The znode was created at this path, which includes the sequence number if the znode is sequential.
         case created(NodePath)
         /// The znode was deleted.
         case deleted
-        /// The data was set; the znode has this `Stat`.
+        /// The data was replaced. The associated value is the znode's new `Stat`.
         case set(Stat)
-        /// The znode exists and has the required version.
+        /// The znode exists and has the expected version.
         case checked
     }
 
@@ -42,40 +42,40 @@ public struct Transaction: Hashable, Sendable {
     /// The number of operations.
     public var count: Int { operations.count }
 
-    /// Adds the creation of a znode.
+    /// Adds an operation that creates a znode.
     ///
     /// - Parameters:
-    ///   - path: the znode, or what its name begins with in a sequential mode.
-    ///   - data: its data.
-    ///   - mode: any mode except containers and modes with a time to live. The C client cannot create those in a
-    ///     transaction, and ``ZooKeeperClient/commit(_:)`` refuses them with ``ZooKeeperError/Code/unimplemented``.
-    ///   - acl: its access rights.
+    ///   - path: The path of the znode. In a sequential mode, the server appends a sequence number to it.
+    ///   - data: The data for the znode.
+    ///   - mode: Any mode except the container and TTL modes. The C client cannot create those znodes in a transaction,
+    ///     so ``ZooKeeperClient/commit(_:)`` rejects them with ``ZooKeeperError/Code/unimplemented``.
+    ///   - acl: The ACL for the znode.
     public mutating func create(
         _ path: NodePath, data: [UInt8] = [], mode: CreateMode = .persistent, acl: [ACL] = [.open]
     ) {
         operations.append(.create(path, data: data, mode: mode, acl: acl))
     }
 
-    /// Adds the deletion of a znode.
+    /// Adds an operation that deletes a znode.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - version: the version that the znode must have; `nil` for any.
+    ///   - path: The path of the znode.
+    ///   - version: The expected version of the znode, or `nil` to match any version.
     public mutating func delete(_ path: NodePath, version: Int32? = nil) {
         operations.append(.delete(path, version: version))
     }
 
-    /// Adds the replacement of a znode's data.
+    /// Adds an operation that replaces a znode's data.
     ///
     /// - Parameters:
-    ///   - path: the znode.
-    ///   - data: the new data.
-    ///   - version: the version that the znode must have; `nil` for any.
+    ///   - path: The path of the znode.
+    ///   - data: The new data.
+    ///   - version: The expected version of the znode, or `nil` to match any version.
     public mutating func set(_ path: NodePath, data: [UInt8], version: Int32? = nil) {
         operations.append(.set(path, data: data, version: version))
     }
 
-    /// Adds a condition: the transaction fails unless the znode exists and, if `version` is given, has that version.
+    /// Adds a check that fails the transaction unless the znode exists and, if `version` is given, has that version.
     public mutating func check(_ path: NodePath, version: Int32? = nil) {
         operations.append(.check(path, version: version))
     }

@@ -1,4 +1,4 @@
-/// An event that a watch has reported. Each watch reports one event.
+/// An event reported by a watch. Each watch fires only once.
 public struct WatchEvent: Hashable, Sendable {
     /// The kind of change that a watch reports.
     public enum Kind: Hashable, Sendable {
@@ -10,7 +10,7 @@ public struct WatchEvent: Hashable, Sendable {
         case dataChanged
         /// A child of the znode was created or deleted.
         case childrenChanged
-        /// An event type that this version of the library has no name for.
+        /// An event type that this version of the library does not recognize.
         case other(Int32)
     }
 
@@ -19,7 +19,7 @@ public struct WatchEvent: Hashable, Sendable {
     /// The path of the watched znode.
     public var path: NodePath
 
-    /// Creates an event, for tests.
+    /// Creates an event for use in tests.
     public init(_ kind: Kind, path: NodePath) {
         self.kind = kind
         self.path = path

@@ -1,6 +1,6 @@
 extension ZooKeeperError.Code {
-    /// The usual cause of this code and its remedy, for an error that has no more specific detail. Empty for codes that
-    /// need no explanation or that always come with a detail.
+    /// The usual cause of this error code and how to fix it, used when an error has no more specific detail. Empty for
+    /// codes that need no explanation or that always come with a detail.
     package var advice: String {
         switch self {
         case .noNode: "the znode or its parent does not exist; check the path and the chroot, or create it first"
@@ -52,7 +52,7 @@ extension ZooKeeperError.Code {
         "a crashed holder would block its lock for that long, so lower minSessionTimeout or tickTime on the servers "
         + "(both are in milliseconds)"
 
-    /// Explains the codes that have no constant here, by their names in `zookeeper.h`.
+    /// Explains the codes that have no `Code` constant, using their names from `zookeeper.h`.
     private static func advice(forNumber number: Int32) -> String {
         switch number {
         case -3:

@@ -8,14 +8,14 @@ extension ZooKeeperError.Code {
         }
     }
 
-    /// Whether it makes sense to repeat the request in the same session.
+    /// Whether the error is temporary, so that the request is worth retrying in the same session.
     package var isPassing: Bool { isBusy || self == .connectionLost || self == .requestTimedOut }
 }
 
 extension ZooKeeperError {
-    /// Pauses before another attempt if the server was busy: for 100 ms, or less if the task is cancelled.
+    /// Sleeps for 100 ms before a retry if the server was busy. Returns early if the task is cancelled.
     ///
-    /// After a lost connection no pause is needed, since the next request waits for a connection.
+    /// No delay is needed after a lost connection, because the next request waits for the client to reconnect.
     package func pauseIfBusy() async {
         if code.isBusy { try? await Task.sleep(for: .milliseconds(100)) }
     }

@@ -1,5 +1,5 @@
 extension ZooKeeperError {
-    /// The kind of an error. New kinds may be added. ``server(_:)`` stands for codes that have no name here.
+    /// An error code. Future versions may add codes. ``server(_:)`` represents codes that have no named constant.
     public struct Code: Hashable, Sendable {
         private enum Kind: Hashable {
             case noNode, nodeExists, notEmpty, badVersion, noChildrenForEphemerals
@@ -14,20 +14,20 @@ extension ZooKeeperError {
         }
         private let kind: Kind
         /// Whether this is ``authenticationFailed`` because the servers require a credential that the client has not
-        /// presented. It selects the message and takes no part in comparisons.
+        /// presented. This flag only selects the error message and is ignored in comparisons.
         package private(set) var requiresAuthentication = false
 
         public static func == (left: Code, right: Code) -> Bool { left.kind == right.kind }
         public func hash(into hasher: inout Hasher) { hasher.combine(kind) }
 
-        // Answers of the server about the request.
+        // Errors that the server returns for a request.
         /// The znode does not exist or, when creating a znode, its parent does not exist.
         public static let noNode = Code(kind: .noNode)
-        /// The znode exists already.
+        /// The znode already exists.
         public static let nodeExists = Code(kind: .nodeExists)
-        /// The znode has children, and so cannot be deleted.
+        /// The znode has children, so it cannot be deleted.
         public static let notEmpty = Code(kind: .notEmpty)
-        /// The znode does not have the version that the request requires.
+        /// The version of the znode does not match the expected version in the request.
         public static let badVersion = Code(kind: .badVersion)
         /// The parent is ephemeral, and ephemeral znodes cannot have children.
         public static let noChildrenForEphemerals = Code(kind: .noChildrenForEphemerals)
@@ -41,10 +41,9 @@ extension ZooKeeperError {
         /// The servers use local sessions and do not upgrade them, so this client cannot create the ephemeral znodes
         /// that every recipe needs. Equal to `server(-120)`.
         public static let ephemeralOnLocalSession = Code.server(-120)
-        /// The list of access rights is empty, or has an entry that the servers do not accept or that could never match
-        /// anybody.
+        /// The ACL is empty, or contains an entry that the servers reject or that could never match any client.
         public static let invalidACL = Code(kind: .invalidACL)
-        /// A quota that the servers enforce does not allow the write.
+        /// The write would exceed a quota that the servers enforce.
         public static let quotaExceeded = Code(kind: .quotaExceeded)
         /// The server was too busy and did not execute the request.
         public static let throttled = Code(kind: .throttled)
@@ -56,66 +55,66 @@ extension ZooKeeperError {
         /// This operation of a transaction was not executed because another operation failed.
         public static let rolledBack = Code(kind: .rolledBack)
 
-        // The connection and the session.
-        /// The connection broke before an answer arrived.
+        // Connection and session errors.
+        /// The connection was lost before the response arrived.
         public static let connectionLost = Code(kind: .connectionLost)
-        /// No answer arrived within the client's `requestTimeout`.
+        /// No response arrived within the client's `requestTimeout`.
         public static let requestTimedOut = Code(kind: .requestTimedOut)
-        /// The session has ended, and its ephemeral znodes with it. The client opens a new session by itself.
+        /// The session has expired and its ephemeral znodes were deleted. The client automatically opens a new session.
         public static let sessionExpired = Code(kind: .sessionExpired)
-        /// The session has moved to another server, and this one did not execute the request.
+        /// The session has moved to another server, so the server that received the request did not execute it.
         public static let sessionMoved = Code(kind: .sessionMoved)
-        /// No server answered as ZooKeeper within the client's `connectTimeout`.
+        /// No ZooKeeper server responded within the client's `connectTimeout`.
         public static let connectTimedOut = Code(kind: .connectTimedOut)
-        /// Something answered at the address, but it does not speak ZooKeeper's protocol.
+        /// The peer at the given address responded, but it does not speak the ZooKeeper protocol.
         public static let notZooKeeper = Code(kind: .notZooKeeper)
-        /// None of the host names of the servers could be resolved.
+        /// None of the servers' host names could be resolved.
         public static let hostNotFound = Code(kind: .hostNotFound)
-        /// The znode that the connect string names as the root of this client does not exist.
+        /// The chroot znode specified in the connect string does not exist.
         public static let chrootMissing = Code(kind: .chrootMissing)
         /// The client was closed.
         public static let closed = Code(kind: .closed)
         /// The calling task was cancelled.
         public static let cancelled = Code(kind: .cancelled)
 
-        // Refused before anything was sent.
-        /// An argument of the request is not allowed.
+        // Errors that the client detects before sending a request.
+        /// The request has an invalid argument.
         public static let invalidArgument = Code(kind: .invalidArgument)
         /// The list of servers in the configuration cannot be parsed.
         public static let invalidConnectString = Code(kind: .invalidConnectString)
-        /// The text is not a valid path.
+        /// The string is not a valid znode path.
         public static let invalidPath = Code(kind: .invalidPath)
-        /// A time or the clock drift in the configuration is out of range, or the servers raised the session timeout to
-        /// more than an hour.
+        /// A duration or the clock drift in the configuration is out of range, or the servers raised the session
+        /// timeout to more than an hour.
         public static let invalidTimeout = Code(kind: .invalidTimeout)
-        /// The request is larger than what servers accept.
+        /// The request exceeds the maximum size that the servers accept.
         public static let dataTooLarge = Code(kind: .dataTooLarge)
-        /// The client has too many watches. One more, and the packet that restores them after a reconnect would be too
-        /// large for the server.
+        /// The client has too many watches. Adding another would make the packet that restores the watches after a
+        /// reconnect too large for the server.
         public static let tooManyWatches = Code(kind: .tooManyWatches)
-        /// The process has no file descriptor or thread left for another session.
+        /// The process has run out of file descriptors or threads and cannot open another session.
         public static let tooManySessions = Code(kind: .tooManySessions)
         /// ZooKeeper's C client, which this package needs at run time, is not installed on this machine.
         public static let libraryMissing = Code(kind: .libraryMissing)
-        /// The C client could not be set up, or the answer of a server does not fit the request.
+        /// The C client could not be initialized, or a server's response does not match the request.
         public static let internalInconsistency = Code(kind: .internalInconsistency)
 
-        /// The parent has had so many children that its sequence numbers are used up. Depending on their version,
-        /// servers then repeat the last number forever or continue with negative ones.
+        /// The parent znode has exhausted the sequence numbers for its children. Depending on their version, servers
+        /// then either repeat the last number indefinitely or continue with negative numbers.
         public static let sequenceExhausted = Code(kind: .sequenceExhausted)
 
-        /// A code of the server or of the C client that has no name here.
+        /// Returns a code for a server or C client error that has no named constant.
         public static func server(_ code: Int32) -> Code { Code(kind: .server(code)) }
 
-        /// Matches an error by its code, so that a `case` or a `catch` can name the code:
+        /// Matches an error by its code, so that you can use a code as a `case` or `catch` pattern, as in
         /// `case ZooKeeperError.Code.noNode:`.
         ///
-        /// Add a final `catch { throw error }` after a `catch` that names a code; see ``ZooKeeperError``.
+        /// Add a final `catch { throw error }` after a `catch` that matches a code; see ``ZooKeeperError``.
         public static func ~= (code: Code, error: any Error) -> Bool {
             (error as? ZooKeeperError)?.code == code
         }
 
-        /// The number of a code that was created by ``server(_:)``.
+        /// The numeric value of a code created by ``server(_:)``, or `nil` for any other code.
         var serverNumber: Int32? { if case .server(let number) = kind { number } else { nil } }
 
         var isRetriable: Bool {

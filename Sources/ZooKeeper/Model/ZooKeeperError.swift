@@ -1,13 +1,13 @@
-/// An error of a request or a client. It tells what was tried, on which path, what went wrong, and whether the outcome
-/// is known.
+/// An error thrown by a ZooKeeper client. It describes the operation that failed, its path, the cause, and whether the
+/// outcome is known.
 ///
 /// ```swift
 /// do {
 ///     try await client.set(path, data: data, version: 7)
 /// } catch {
 ///     switch error {
-///     case ZooKeeperError.Code.badVersion: print("somebody was quicker")
-///     case ZooKeeperError.Code.noNode: print("it was deleted")
+///     case ZooKeeperError.Code.badVersion: print("another client modified the znode")
+///     case ZooKeeperError.Code.noNode: print("the znode was deleted")
 ///     default: throw error
 ///     }
 /// }
@@ -24,28 +24,28 @@
 /// }
 /// ```
 ///
-/// The common cases need neither: see ``ZooKeeperClient/getIfExists(_:)``,
+/// For the common cases, these methods handle the error for you: ``ZooKeeperClient/getIfExists(_:)``,
 /// ``ZooKeeperClient/deleteIfExists(_:version:)``, ``ZooKeeperClient/createIfMissing(_:data:mode:acl:)``,
 /// ``ZooKeeperClient/setOrCreate(_:data:acl:)`` and ``ZooKeeperClient/update(_:acl:_:)``.
 ///
-/// - Important: The compiler of Swift 6.3 may crash (“fatal error encountered during compilation”, or a segmentation
-///   fault) on a `do` whose only `catch` names one case, as in `catch ZooKeeperError.Code.noNode { }`. Add a last
-///   `catch { throw error }` after it to avoid that.
+/// - Important: The Swift 6.3 compiler may crash (with “fatal error encountered during compilation” or a segmentation
+///   fault) on a `do` statement whose only `catch` matches a single code, as in `catch ZooKeeperError.Code.noNode { }`.
+///   To avoid the crash, add a final `catch { throw error }`.
 public struct ZooKeeperError: Error, Hashable, Sendable {
-    /// The kind of the error.
+    /// The error code.
     public var code: Code
-    /// The operation that was tried, such as `create`.
+    /// The operation that failed, such as `create`.
     public var operation: String
-    /// The path that the operation was tried on, as the client names it (below the chroot).
+    /// The path of the failed operation, relative to the client's chroot.
     public var path: NodePath?
-    /// More about the cause, or what to do next; empty if there is nothing to add to the code.
+    /// Additional information about the cause or how to fix it. Empty if the code needs no further explanation.
     public var detail: String
-    /// Whether the server may have executed the request although no answer arrived.
+    /// Whether the server may have executed the request even though no response arrived.
     ///
-    /// This is the case if the request was handed to a connection that broke, or if its deadline passed first. Read the
-    /// data back before repeating anything that is not idempotent.
+    /// This is `true` if the request was sent and then the connection was lost or the request timed out. Read the data
+    /// back before you retry an operation that is not idempotent.
     public var outcomeIsUnknown: Bool
-    /// The index of the operation that made a transaction fail.
+    /// The index of the operation that caused a transaction to fail.
     public var failedOperation: Int?
 
     /// Creates an error.
@@ -65,9 +65,10 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
         self.failedOperation = failedOperation
     }
 
-    /// Whether the same request may succeed later on this client without any other change.
+    /// Whether retrying the same request on this client may succeed without any other change.
     ///
-    /// Check ``outcomeIsUnknown`` first: repeating the `create` of a sequential znode makes a second znode.
+    /// Check ``outcomeIsUnknown`` before you retry. For example, retrying the `create` of a sequential znode can create
+    /// a duplicate.
     public var isRetriable: Bool { code.isRetriable }
 }
 
@@ -79,7 +80,7 @@ extension ZooKeeperError: CustomStringConvertible {
         if let failedOperation { text += " (operation \(failedOperation) of the transaction)" }
         if !detail.isEmpty { text += ": \(detail)" }
         if outcomeIsUnknown { text += "; whether the server executed it is unknown" }
-        // The detail may quote what others have written.
+        // Sanitize the text, because the detail may quote data written by other clients.
         return text.plain
     }
 }

@@ -1,46 +1,48 @@
 import Locking
 
 extension ZooKeeperClient {
-    /// Returns the access rights of a znode, and its `Stat`.
+    /// Returns the ACL and the `Stat` of a znode.
     ///
-    /// - Throws: ``ZooKeeperError``: `noNode`, `notAuthorized` (needs `read` or `admin`), or what any request may
-    ///   throw.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode`, `notAuthorized` if the client has neither the `read` nor
+    ///   the `admin` permission, or one of the errors common to all requests (see ``ZooKeeperClient``).
     public func acl(of path: NodePath) async throws(ZooKeeperError) -> (acl: [ACL], stat: Stat) {
         let request = Request.getACL(path)
         guard case .acl(let acl, let stat) = try await perform(request) else { throw unexpected(request) }
         return (acl, stat)
     }
 
-    /// Replaces the access rights of a znode.
+    /// Replaces the ACL of a znode.
     ///
     /// - Parameters:
-    ///   - acl: the new rights, which replace all that there are.
-    ///   - path: the znode.
-    ///   - version: the version that the ACL must have (`Stat.aversion`); `nil` for any.
-    /// - Throws: ``ZooKeeperError``: `noNode`, `badVersion`, `invalidACL`, `notAuthorized` (needs `admin`), or what any
-    ///   request may throw.
+    ///   - acl: The new ACL, which replaces all existing entries.
+    ///   - path: The path of the znode.
+    ///   - version: The expected version of the ACL (`Stat.aversion`), or `nil` to match any version.
+    /// - Throws: ``ZooKeeperError`` with the code `noNode`, `badVersion`, `invalidACL`, `notAuthorized` if the client
+    ///   lacks the `admin` permission, or one of the errors common to all requests (see ``ZooKeeperClient``).
     public func setACL(
         _ acl: [ACL], of path: NodePath, version: Int32? = nil
     ) async throws(ZooKeeperError) {
         _ = try await perform(.setACL(path, acl: acl, version: version))
     }
 
-    /// Authenticates this client, in the current session and in those that follow it. See also
-    /// ``Configuration/credentials``. A credential that was accepted before is not sent again.
+    /// Authenticates this client for the current session and all later sessions.
     ///
-    /// - Throws: ``ZooKeeperError`` with the code `authenticationFailed` if the servers do not know the scheme or
-    ///   refuse the credential. The session then ends, and the client opens a new one without that credential.
+    /// A credential that the servers have already accepted is not sent again. See also ``Configuration/credentials``.
+    ///
+    /// - Throws: ``ZooKeeperError`` with the code `authenticationFailed` if the servers do not support the scheme or
+    ///   reject the credential. This ends the session, and the client opens a new one without the credential.
     public func authenticate(_ credential: Credential) async throws(ZooKeeperError) {
-        // The C client would keep each one, and send all of them at every reconnect.
+        // Skip duplicates, because the C client stores every credential and resends all of them on each reconnect.
         if state != .closed, keeper.core.withLock({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
-        if let flaw = request.flaw(prefixLength: keeper.prefixLength) { throw flaw }
+        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
         keeper.offer(credential)
         defer { keeper.withdraw(credential) }
         try await perform(request.operation, request.path, mayRepeat: false) {
             session, deadline -> Result<Void, RequestFailure> in
             let result = await session.perform(request, deadline: deadline)
-            // The session was rejected before the credential arrived. The next one presents it first.
+            // The servers rejected the session before the credential arrived. Retry in the next session, which presents
+            // the credential first.
             if case .failure(let failure) = result, failure.code.requiresAuthentication {
                 return .failure(RequestFailure(failure.code, wasNeverSent: true))
             }
