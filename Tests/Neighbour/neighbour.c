@@ -1,4 +1,4 @@
-// A library of somebody else's that uses the C client by itself, with its synchronous functions: see NeighbourTests.
+// Simulates a third-party library that calls the C client's synchronous API directly. See NeighbourTests.
 #include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,7 +10,7 @@ static void watch(zhandle_t *handle, int type, int state, const char *path, void
     if (type == ZOO_SESSION_EVENT && state == ZOO_CONNECTED_STATE) connected = 1;
 }
 
-// Opens a session. Returns NULL if there is none within ten seconds.
+// Opens a session. Returns NULL if it does not connect within ten seconds.
 void *neighbour_open(const char *servers) {
     connected = 0;
     zhandle_t *handle = zookeeper_init(servers, watch, 10000, 0, 0, 0);
@@ -18,7 +18,7 @@ void *neighbour_open(const char *servers) {
     return connected ? handle : 0;
 }
 
-// Writes a znode and reads it back, so many times. Returns how often that was right.
+// Writes a znode and reads it back, `rounds` times. Returns the number of rounds that read the correct value.
 int neighbour_work(void *handle, const char *path, int rounds) {
     int good = 0;
     zoo_create(handle, path, "", 0, &ZOO_OPEN_ACL_UNSAFE, 0, 0, 0);

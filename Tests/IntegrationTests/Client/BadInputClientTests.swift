@@ -3,11 +3,11 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// What is wrong is said before C sees it, and the client that was asked still works.
+/// Invalid input is rejected before it reaches the C client, and the client remains usable afterwards.
 @Suite(.light) struct BadInputClientTests {
-    /// Connect strings that are refused before anything is tried.
+    /// These connect strings are rejected before any connection is attempted.
     @Test(arguments: [
-        ("", "it is empty"),
+        ("", "connect string is empty"),
         (",", "no hosts"),
         ("/", "no hosts"),
         ("localhost", "missing port"),
@@ -18,20 +18,20 @@ import ZooKeeperTestKit
         ("h:1/a/", "bad chroot"),
         ("h:1/zookeeper", "reserved"),
     ])
-    func connectStrings(text: String, reason: String) async {
+    func invalidConnectStringIsRejected(text: String, reason: String) async {
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(.quiet(text)) }
         #expect(error?.code == .invalidConnectString)
         #expect(error?.detail.contains(reason) == true, "\(error?.detail ?? "")")
     }
 
-    @Test func spacesAndEmptyItemsAndSlashesAreUnderstood() async throws {
+    @Test func spacesEmptyItemsAndTrailingSlashAreAccepted() async throws {
         let server = try await SharedServer.server.value
         for text in [" \(server.connectString) ,", ",,\(server.connectString)/", "[::1]:1,\(server.connectString)"] {
             try await ZooKeeperClient.with(.quiet(text)) { client in _ = try await client.exists(.root) }
         }
     }
 
-    @Test func aHostThatIsNotFoundDoesNotMatterWhereAnotherIs() async throws {
+    @Test func unresolvableHostIsIgnoredIfAnotherResolves() async throws {
         let server = try await SharedServer.server.value
         try await ZooKeeperClient.with(.quiet("nosuch.invalid:2181,\(server.connectString)")) { client in
             _ = try await client.exists(.root)
@@ -42,17 +42,18 @@ import ZooKeeperTestKit
         .seconds(-1), .zero, .seconds(86_401), .seconds(Int64.max), .seconds(Int64.min), .seconds(Int64.max) * 2,
     ]
 
-    @Test(arguments: hugeDurations) func timeouts(timeout: Duration) async {
+    @Test(arguments: hugeDurations) func outOfRangeTimeoutIsRejected(timeout: Duration) async {
         for property in [\ZooKeeperClient.Configuration.requestTimeout, \.connectTimeout, \.sessionTimeout] {
             var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
             configuration[keyPath: property] = timeout
             let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
             #expect(error?.code == .invalidTimeout)
-            #expect(error?.detail.contains("timeout of \(timeout)") == true, "\(error?.detail ?? "")")
+            let detail = error?.detail ?? ""
+            #expect(detail.contains("timeout must be") && detail.hasSuffix("but is \(timeout)"), "\(detail)")
         }
     }
 
-    @Test(arguments: hugeDurations) func timesToLive(duration: Duration) async throws {
+    @Test(arguments: hugeDurations) func outOfRangeTTLIsRejected(duration: Duration) async throws {
         guard !(.milliseconds(1) ..< .milliseconds(1 << 40)).contains(duration) else { return }
         try await SharedServer.withClient { client in
             for mode in [CreateMode.persistentWithTTL(duration), .persistentSequentialWithTTL(duration)] {
@@ -64,7 +65,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func timesToLiveAtTheLimits() async throws {
+    @Test func ttlLimitsAreEnforcedExactly() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/ttl")
             await expect(.invalidArgument) {
@@ -78,12 +79,12 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aRequestTimeoutOfNothingIsATimeoutAndNoMore() async throws {
+    @Test func tinyRequestTimeoutLeavesClientConnected() async throws {
         try await SharedServer.withRoot { configuration in
             var configuration = configuration
             configuration.requestTimeout = .nanoseconds(1)
             try await ZooKeeperClient.with(configuration) { client in
-                // The answer may be there before the timer is.
+                // The response may arrive before the timer fires.
                 for _ in 0..<100 {
                     do throws(ZooKeeperError) {
                         _ = try await client.get(.root)
@@ -98,7 +99,7 @@ import ZooKeeperTestKit
 
     // MARK: Paths and data
 
-    @Test func pathsAtTheLimitWork() async throws {
+    @Test func maximumLengthPathIsUsable() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/" + String(repeating: "p", count: NodePath.maximumLength - 1))
             try await client.create(path, data: [1])
@@ -116,7 +117,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theDeepestTreeThatAPathCanName() async throws {
+    @Test func ensureExistsCreatesDeeplyNestedPath() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath(String(repeating: "/d", count: 300))
             try await client.ensureExists(path)
@@ -125,7 +126,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: ["/ü", "/a b", "/100%?", "/日本", "/a\u{301}", "/…"])
-    func namesThatTheServerTakesComeBackAsTheyAre(text: String) async throws {
+    func unusualNamesRoundTripUnchanged(text: String) async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath(text)
             #expect(try await client.create(path).path == path)
@@ -134,7 +135,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func dataAtTheLimits() async throws {
+    @Test func dataSizeLimitIsEnforcedExactly() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/data")
             try await client.create(path, data: [UInt8](repeating: 1, count: 1_000_000))
@@ -144,7 +145,7 @@ import ZooKeeperTestKit
                     try await client.set(path, data: [UInt8](repeating: 2, count: count))
                 }
                 #expect(error?.code == .dataTooLarge)
-                #expect(error?.detail == "\(count) bytes of data, at most 1000000 are sent")
+                #expect(error?.detail == "data is \(count) bytes, which exceeds the limit of 1000000 bytes")
                 #expect(error?.outcomeIsUnknown == false)
             }
             #expect(try await client.set(path, data: []).version == 1)
@@ -152,12 +153,12 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Access rights and credentials
+    // MARK: ACLs and credentials
 
     @Test(arguments: [
         ACL(.all, scheme: "world\u{0}x", id: "anyone"), ACL(.all, scheme: "world", id: "any\u{0}one"),
     ])
-    func aNULInTheRights(entry: ACL) async throws {
+    func aclContainingNULIsRejected(entry: ACL) async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/acl")
             try await client.create(path)
@@ -169,8 +170,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The server would drop the connection, and again with each repetition.
-    @Test func rightsThatDoNotFitIntoAPacket() async throws {
+    /// The server would drop the connection on this request and on every retry.
+    @Test func oversizedACLIsRejected() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/acl")
             let session = client.sessionID
@@ -191,7 +192,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func credentials() async throws {
+    @Test func invalidCredentialIsRejected() async throws {
         try await SharedServer.withClient { client in
             for scheme in ["", "dig\u{0}est"] {
                 await expect(.invalidArgument) { try await client.authenticate(Credential(scheme: scheme, data: [])) }
@@ -207,7 +208,7 @@ import ZooKeeperTestKit
 
     // MARK: Transactions
 
-    @Test func transactions() async throws {
+    @Test func transactionSizeAndOperationsAreValidated() async throws {
         try await SharedServer.withClient { client in
             #expect(try await client.commit(Transaction()) == [])
             var large = Transaction()

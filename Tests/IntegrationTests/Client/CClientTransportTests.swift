@@ -3,38 +3,40 @@ import Testing
 @testable import ZooKeeper
 import ZooKeeperTestKit
 
-/// What the C client does when it is used at the wrong moment, and how it is kept from doing harm.
-@Suite(.patient) struct BridgeTests {
+/// How the C client misbehaves when it is called at the wrong moment, and how the transport guards against that.
+@Suite(.patient) struct CClientTransportTests {
     private static let isThreaded = (try? CClient.opened().isThreaded) ?? true
 
-    /// Found as a double free: `zoo_amulti` of 3.8.0 frees the path of an operation a second time when the session is over, or one that
-    /// it never had.
-    @Test(arguments: [1, 3]) func aTransactionInASessionThatIsOverIsRefused(operations: Int) async throws {
+    /// Regression test for a double free. When the session has expired, `zoo_amulti` in 3.8.0 frees an operation's path
+    /// twice, or frees a path that it never allocated.
+    @Test(arguments: [1, 3]) func transactionInExpiredSessionIsRejected(operations: Int) async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             try await ZooKeeperClient.with(configuration) { client in
                 let session = try #require(client.keeper.currentSession)
-                let bridge = try #require(session.carrier.bridge)
-                let refusal = Promise<Refusal?>()
+                let transport = try #require(session.carrier.bridge)
+                let rejection = Promise<Refusal?>()
                 _ = session.observe { event in
-                    // The C client has told this, and its handle is there until the observers have returned.
+                    // The C client has reported the expiry, but its handle stays valid until the observers have
+                    // returned.
                     guard case .ended = event else { return }
                     let checks = (0..<operations).map { number in
                         Transaction.Operation.check(NodePath(unchecked: "/n\(number)"), version: nil)
                     }
-                    refusal.resolve(bridge.submit(.commit(checks), RequestID(key: 1 << 40)))
+                    rejection.resolve(transport.submit(.commit(checks), RequestID(key: 1 << 40)))
                 }
                 try await server.expireSession(of: client)
-                let given = try #require(await refusal.value())
-                #expect(given.code == .sessionExpired)
-                #expect(!given.mayBeExecuted)
+                let error = try #require(await rejection.value())
+                #expect(error.code == .sessionExpired)
+                #expect(!error.mayBeExecuted)
             }
         }
     }
 
-    /// The C client keeps a credential that it cannot send, though it reports an error, and answers later.
-    @Test func aCredentialThatMeetsAResetHoldsNothingUp() async throws {
-        // To a handshake: ten seconds, and no session yet.
+    /// If the C client cannot send a credential, it returns an error but keeps the credential and completes the request
+    /// later.
+    @Test func resetWhileSendingCredentialDoesNotBlockRequests() async throws {
+        // A handshake response with a ten-second timeout and no session ID.
         let answer = [0, 0, 0, 37, 0, 0, 0, 0, 0, 0, 0x27, 0x10] + [UInt8](repeating: 0, count: 8) + [0, 0, 0, 16]
         let behaviour = FakePeer.Behaviour(
             testDescription: "resets", answer: answer + [UInt8](repeating: 0, count: 17), closes: true, resets: true)
@@ -48,16 +50,16 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The C client closes the connection when it cannot send, and tells nobody: neither those who wait for an answer nor the session.
+    /// If a send fails, the C client closes the connection without notifying the pending requests or the session.
     @Test(.enabled(if: !isThreaded, "the multi-threaded build sends on another thread"))
-    func aConnectionThatIsFoundLostBySending() async throws {
-        // So long a timeout that nothing below is found by waiting.
+    func failedSendFailsPendingRequestsAndSuspendsSession() async throws {
+        // The session timeout is long enough that none of the events below can be caused by a timeout.
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let session = try #require(client.keeper.currentSession)
-                let bridge = try #require(session.carrier.bridge)
+                let transport = try #require(session.carrier.bridge)
                 let states = client.states
-                // The event loop would be the first to notice.
+                // Block the event loop, which would otherwise detect the lost connection first.
                 let (latch, isBusy) = (Latch(), Promise<Void>())
                 session.submit(.get(.root, watch: nil), deadline: .now + .seconds(60)) { _ in
                     isBusy.resolve(())
@@ -65,9 +67,9 @@ import ZooKeeperTestKit
                 }
                 await isBusy.value()
                 try await server.kill()
-                // The first one is answered by a reset, which the next one meets.
+                // The first request triggers a TCP reset, which makes the next send fail.
                 var results: [Promise<RequestResult>] = []
-                while !bridge.hasNoConnection {
+                while !transport.hasNoConnection {
                     let result = Promise<RequestResult>()
                     results.append(result)
                     session.submit(.delete(NodePath(unchecked: "/n"), version: nil), deadline: .now + .seconds(60)) {
@@ -77,7 +79,9 @@ import ZooKeeperTestKit
                 #expect(results.count > 1)
                 latch.open()
                 for result in results {
-                    guard case .failure(let failure) = await result.value() else { return #expect(Bool(false), "done") }
+                    guard case .failure(let failure) = await result.value() else {
+                        return #expect(Bool(false), "succeeded")
+                    }
                     #expect(failure.code == .connectionLost)
                     #expect(failure.outcomeIsUnknown)
                 }
@@ -90,36 +94,38 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The C client would wait for the first one for 20 s.
-    @Test(.allowsForLateness(of: .seconds(1))) func aServerThatDoesNotAnswerIsGivenUpForTheNext() async throws {
+    /// By itself, the C client would wait 20 s for the first server.
+    @Test(.allowsForLateness(of: .seconds(1))) func unresponsiveServerIsSkipped() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in [silent.connectString, server.connectString] }
     }
 
-    @Test(.allowsForLateness(of: .seconds(1))) func aServerThatDoesNotAnswerIsReplaced() async throws {
+    @Test(.allowsForLateness(of: .seconds(1))) func unresponsiveServerIsDroppedWhenHostsChange() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in
             [silent.connectString]
-        } meanwhile: { silent, bridge in
+        } meanwhile: { silent, transport in
             await silent.isFound.value()
-            bridge.setHosts([server.connectString])
+            transport.setHosts([server.connectString])
         }
     }
 
-    /// The C client would try all places of the new one first, which are four of seven. It compares no ports.
+    /// By itself, the C client would first try every slot that the new server occupies in the address list, which is
+    /// four of seven. It ignores ports when it compares addresses.
     @Test(
         .allowsForLateness(of: .seconds(1)),
-        .enabled(if: !isThreaded, "the multi-threaded build may go back to the first place, one time in seven"))
-    func aNewServerThatDoesNotAnswerIsTriedOnce() async throws {
+        .enabled(if: !isThreaded, "the multi-threaded build may return to the first slot in one of seven runs"))
+    func unresponsiveNewServerIsTriedOnlyOnce() async throws {
         let server = try await SharedServer.server.value
         try await connect(silentAt: "127.0.0.2") { _ in
             ["127.0.0.1:1"]
-        } meanwhile: { silent, bridge in
-            bridge.setHosts([silent.connectString, server.connectString])
+        } meanwhile: { silent, transport in
+            transport.setHosts([silent.connectString, server.connectString])
         }
     }
 
-    /// Expects a session of 30 s to begin within 5 s, although the first server in its list never answers.
+    /// Expects a session with a 30 s timeout to connect within 5 s, even though the first server in its list never
+    /// responds.
     private func connect(
         silentAt host: String = "127.0.0.1", to hosts: (FakePeer) -> [String],
         meanwhile change: (FakePeer, Bridge) async throws -> Void = { _, _ in }
@@ -128,11 +134,11 @@ import ZooKeeperTestKit
             let logger = ZooKeeperClient.Configuration.quiet("").logger
             let isConnected = Promise<Void>()
             let start = ContinuousClock.now
-            let bridge = try Bridge(Bridge.Endpoint(hosts: hosts(silent)), log: LogOutlet(logger))
-            let session = try Session(over: .bridge(bridge), timeout: .seconds(30), logger: logger) { _, event in
+            let transport = try Bridge(Bridge.Endpoint(hosts: hosts(silent)), log: LogOutlet(logger))
+            let session = try Session(over: .bridge(transport), timeout: .seconds(30), logger: logger) { _, event in
                 if case .connected = event { isConnected.resolve(()) }
             }
-            try await change(silent, bridge)
+            try await change(silent, transport)
             await isConnected.value()
             #expect(silent.connections == 1)
             #expect(ContinuousClock.now - start < .seconds(5))

@@ -2,8 +2,8 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-@Suite(.light) struct ClientRightsTests {
-    @Test func accessRightsAreReadAndReplaced() async throws {
+@Suite(.light) struct ClientACLTests {
+    @Test func aclCanBeReadAndReplaced() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/a")
             try await client.create(path)
@@ -20,7 +20,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aNameAndAPasswordOpenWhatTheyClosed() async throws {
+    @Test func digestCredentialGrantsAccessAcrossSessions() async throws {
         try await SharedServer.withRoot { configuration in
             var ours = configuration
             ours.credentials = [.digest(user: "ann", password: "secret")]
@@ -37,7 +37,8 @@ import ZooKeeper
             try await other.authenticate(.digest(user: "ann", password: "secret"))
             #expect(try await other.get(path).data == [1])
 
-            // Both ways are remembered for the next session, ahead of the first request there.
+            // Credentials from the configuration and from `authenticate` are both sent in the next session, before its
+            // first request.
             for each in [client, other] {
                 let states = each.states
                 try await server.expireSession(of: each)
@@ -49,8 +50,9 @@ import ZooKeeper
         }
     }
 
-    /// Servers of today do not say of such a root that it is there.
-    @Test func aRootThatMayNotBeReadIsConnectedTo() async throws {
+    /// Recent servers reject `exists` for a znode that the client may not read, so the client cannot check such a
+    /// chroot directly.
+    @Test func connectSucceedsWithUnreadableChroot() async throws {
         try await SharedServer.withRoot { configuration in
             var ours = configuration
             ours.credentials = [.digest(user: "ann", password: "secret")]
@@ -65,7 +67,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aSchemeThatTheServerDoesNotKnowIsAnErrorAndTheClientGoesOn() async throws {
+    @Test func unknownAuthSchemeThrowsAndClientRecovers() async throws {
         try await SharedServer.withRoot { configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             await expect(.authenticationFailed) {
@@ -80,8 +82,8 @@ import ZooKeeper
         }
     }
 
-    /// A server that refuses a credential hangs up, and keeps the session.
-    @Test func aRefusedCredentialLeavesNoZnodesBehind() async throws {
+    /// A server that rejects a credential closes the connection but keeps the session alive.
+    @Test func rejectedCredentialDeletesEphemeralZnodesPromptly() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { other in
                 let client = try await ZooKeeperClient.connect(configuration)
@@ -100,7 +102,7 @@ import ZooKeeper
         }
     }
 
-    @Test func childrenComeWithTheStat() async throws {
+    @Test func childrenAndStatReturnsNamesAndStat() async throws {
         try await SharedServer.withClient { client in
             try await client.create(NodePath("/a"))
             try await client.create(NodePath("/a/b"))

@@ -4,11 +4,11 @@ import Testing
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Whatever the state of the client: close returns in time, and everybody who waits is told, once.
+/// In every client state, `close()` returns within its time limit and resumes each waiting call exactly once.
 @Suite(.patient, .serialized) struct ClientCloseTests {
     static let limit = Duration.seconds(6)
 
-    @Test func aThousandRequestsAndWatchesOnAPausedServer() async throws {
+    @Test func closeFailsPendingRequestsAndWatchesOnPausedServer() async throws {
         try await TestServer.with { server in
             let client = try await ZooKeeperClient.connect(.quiet(server.connectString))
             var watches: [Watch] = []
@@ -24,7 +24,7 @@ import ZooKeeperTestKit
                 for number in 0..<1000 {
                     group.addTask { codes.append(await code { try await client.create(NodePath("/n\(number)")) }) }
                 }
-                // Everybody waits.
+                // Wait until all requests are pending.
                 while pendingRequests(client) < 1000 { await Task.yield() }
                 for _ in 0..<3 { group.addTask { await closeInTime(client) } }
             }
@@ -36,7 +36,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func withoutAServer() async throws {
+    @Test func closeFailsPendingCallsWhileDisconnected() async throws {
         try await TestServer.with { server in
             let client = try await ZooKeeperClient.connect(.quiet(server.connectString))
             let watch = try await client.existsAndWatch(NodePath("/w")).watch
@@ -53,8 +53,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [FakePeer.Behaviour.silent, .closesAtOnce, .handshake("a session and then silence")])
-    func whileConnecting(peer: FakePeer.Behaviour) async throws {
+    @Test(arguments: [FakePeer.Behaviour.silent, .closesImmediately, .handshake("handshake, then silence")])
+    func cancelledConnectReturnsPromptly(peer: FakePeer.Behaviour) async throws {
         try await FakePeer.with(peer) { peer in
             for pause in [0, 1, 50, 300] {
                 let connecting = Task { try await ZooKeeperClient.connect(.quiet(peer.connectString)) }
@@ -67,7 +67,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func fromInsideACallback() async throws {
+    @Test func closeFromCallbackFailsPendingAcquire() async throws {
         try await SharedServer.withRoot { configuration in
             let holder = try await ZooKeeperClient.connect(configuration)
             let lease = try await holder.lock("/lock").acquire()
@@ -89,25 +89,25 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theLastReferenceDroppedInsideACallback() async throws {
+    @Test func releasingLastReferenceInCallbackClosesClient() async throws {
         try await SharedServer.withRoot { configuration in
             let states: any AsyncSequence<SessionState, Never> & Sendable
             do {
                 let client = try await ZooKeeperClient.connect(configuration)
                 states = client.states
                 let session = try #require(client.keeper.currentSession)
-                // The answer arrives on the event loop's thread, which lets go of the last reference there.
+                // The response arrives on the event loop thread, so the last reference is released there.
                 session.submit(.exists(.root, watch: nil), deadline: .now + .seconds(5)) { [client] _ in
                     withExtendedLifetime(client) {}
                 }
             }
             for await state in states where state == .closed { return }
-            Issue.record("never closed")
+            Issue.record("the client did not close")
         }
     }
 }
 
-/// The code that `body` fails with; `nil` when it does not.
+/// Returns the error code that `body` fails with, or `nil` if it succeeds.
 private func code(_ body: () async throws -> some Any) async -> ZooKeeperError.Code? {
     do {
         _ = try await body()

@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 
 @Suite(.light) struct ClientNodeTests {
-    @Test func createGivesThePathAndTheStat() async throws {
+    @Test func createReturnsPathAndStat() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/a")
             let (created, stat) = try await client.create(path, data: [1, 2, 3])
@@ -20,7 +20,7 @@ import ZooKeeper
         CreateMode.persistent, .persistentSequential, .ephemeral, .ephemeralSequential, .container,
         .persistentWithTTL(.seconds(60)), .persistentSequentialWithTTL(.seconds(60)),
     ])
-    func everyModeOfCreate(mode: CreateMode) async throws {
+    func createSupportsEveryMode(mode: CreateMode) async throws {
         try await SharedServer.withClient { client in
             let (path, stat) = try await client.create(NodePath("/n"), mode: mode)
             #expect(path.string == (mode.isSequential ? "/n0000000000" : "/n"))
@@ -31,7 +31,7 @@ import ZooKeeper
         }
     }
 
-    @Test func emptyDataAndZeroBytesComeBackAsTheyWere() async throws {
+    @Test func emptyDataAndZeroBytesRoundTrip() async throws {
         try await SharedServer.withClient { client in
             for (index, data) in [[], [0], [0, 1, 0], [UInt8](repeating: 7, count: 900_000)].enumerated() {
                 let path = try NodePath("/d\(index)")
@@ -54,7 +54,7 @@ import ZooKeeper
         }
     }
 
-    @Test func errorsNameTheOperationAndThePath() async throws {
+    @Test func errorsIncludeOperationAndPath() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/nothing")
             let error = await #expect(throws: ZooKeeperError.self) { try await client.get(path) }
@@ -69,7 +69,7 @@ import ZooKeeper
         }
     }
 
-    @Test func theServersOtherRefusals() async throws {
+    @Test func serverRejectionsMapToErrorCodes() async throws {
         try await SharedServer.withClient { client in
             let parent = try NodePath("/p")
             try await client.create(parent)
@@ -90,7 +90,7 @@ import ZooKeeper
         }
     }
 
-    @Test func whatIsRefusedBeforeItIsSentLeavesTheClientUsable() async throws {
+    @Test func clientRemainsUsableAfterValidationErrors() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/x")
             await expect(.dataTooLarge) {
@@ -105,7 +105,7 @@ import ZooKeeper
         }
     }
 
-    @Test func childrenAndParents() async throws {
+    @Test func ensureExistsCreatesParentsAndIsIdempotent() async throws {
         try await SharedServer.withClient { client in
             try await client.ensureExists(NodePath("/a/b/c"))
             try await client.ensureExists(NodePath("/a/b/c"))
@@ -115,7 +115,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aTransactionIsAllOrNothing() async throws {
+    @Test func transactionIsAtomic() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/t")
             try await client.create(path)

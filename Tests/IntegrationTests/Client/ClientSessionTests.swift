@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct ClientSessionTests {
-    @Test func theChrootIsTheRoot() async throws {
+    @Test func pathsAreRelativeToChroot() async throws {
         try await SharedServer.withRoot { configuration in
             _ = try await ZooKeeperClient.with(configuration) { client in try await client.create(NodePath("/inside")) }
             let server = try await SharedServer.server.value
@@ -16,7 +16,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aChrootThatIsMissingIsSaidAtOnce() async throws {
+    @Test func missingChrootFailsConnect() async throws {
         let server = try await SharedServer.server.value
         let configuration = ZooKeeperClient.Configuration.quiet(server.connectString + "/no/such/root")
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
@@ -24,7 +24,7 @@ import ZooKeeperTestKit
         #expect(error?.path?.string == "/no/such/root")
     }
 
-    @Test func oneOfSeveralServersIsEnough() async throws {
+    @Test func connectSucceedsWithOneReachableServer() async throws {
         let server = try await SharedServer.server.value
         let configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1,127.0.0.2:1," + server.connectString)
         try await ZooKeeperClient.with(configuration) { client in
@@ -33,8 +33,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The C client begins with any of them.
-    @Test func oneOfTwoServersIsFoundWhereverItBegins() async throws {
+    /// The C client picks its first server at random.
+    @Test func connectFindsReachableServerInAnyOrder() async throws {
         let server = try await SharedServer.server.value
         for _ in 0..<8 {
             try await ZooKeeperClient.with(.quiet("127.0.0.2:1," + server.connectString)) { client in
@@ -43,7 +43,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func nobodyThereIsAnErrorWithinTheConnectTimeout() async throws {
+    @Test func unreachableServerFailsAtConnectTimeout() async throws {
         var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
         configuration.connectTimeout = .seconds(1)
         let start = ContinuousClock.now
@@ -51,14 +51,14 @@ import ZooKeeperTestKit
         #expect(ContinuousClock.now - start < .seconds(8))
     }
 
-    @Test func aHostWithoutAddressIsNamed() async throws {
+    @Test func unresolvableHostIsReportedInError() async throws {
         let configuration = ZooKeeperClient.Configuration.quiet("nosuch.invalid:2181")
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
         #expect(error?.code == .hostNotFound)
         #expect(error?.detail.contains("nosuch.invalid") == true)
     }
 
-    @Test func encryptionThatIsNotToBeHadIsSaid() async throws {
+    @Test func tlsConfigurationIsRejected() async throws {
         var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
         configuration.tls = TLS(authorityFile: "ca.pem", certificateFile: "client.pem", keyFile: "client.key")
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
@@ -68,13 +68,13 @@ import ZooKeeperTestKit
         await expect(.invalidArgument) { try await ZooKeeperClient.connect(configuration) }
     }
 
-    @Test func aCancelledConnectLeavesNothing() async throws {
+    @Test func cancelledConnectThrowsCancelled() async throws {
         let connecting = Task { try await ZooKeeperClient.connect(.quiet("127.0.0.1:1")) }
         connecting.cancel()
         await expect(.cancelled) { try await connecting.value }
     }
 
-    @Test func theServersMayChangeWhileTheSessionLasts() async throws {
+    @Test func updateServersKeepsSession() async throws {
         let server = try await SharedServer.server.value
         try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
             #expect(client.connectedServer == server.connectString)
@@ -89,7 +89,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closeMayBeCalledAgainAndByMany() async throws {
+    @Test func closeIsSafeToCallRepeatedlyAndConcurrently() async throws {
         try await SharedServer.withRoot { configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             try await client.create(NodePath("/e"), mode: .ephemeral)
@@ -106,7 +106,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closeResumesWhoeverWaits() async throws {
+    @Test func closeFailsPendingRequests() async throws {
         let results = try await TestServer.with { server in
             let client = try await ZooKeeperClient.connect(.quiet(server.connectString))
             try server.pause()
@@ -134,8 +134,10 @@ import ZooKeeperTestKit
         #expect(results.allSatisfy { $0 == .closed })
     }
 
-    /// Asks again while a server that was stopped needs longer for its answers than the client waits for them.
-    private func answer<R>(to request: () async throws(ZooKeeperError) -> R) async throws(ZooKeeperError) -> R {
+    /// Retries `request` until it does not time out. A server that was just resumed may need longer than the request
+    /// timeout to respond.
+    private func retryingTimeouts<R>(_ request: () async throws(ZooKeeperError) -> R) async throws(ZooKeeperError) -> R
+    {
         while true {
             do throws(ZooKeeperError) {
                 return try await request()
@@ -145,7 +147,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(500))) func everyRequestHasADeadline() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(500))) func requestToPausedServerTimesOut() async throws {
         try await TestServer.with { server in
             var configuration = ZooKeeperClient.Configuration.quiet(server.connectString).with(
                 sessionTimeout: .seconds(10))
@@ -161,13 +163,13 @@ import ZooKeeperTestKit
             #expect(error?.isRetriable == true)
             #expect(elapsed > .milliseconds(290) && elapsed < .seconds(2), "\(elapsed)")
             try server.resume()
-            // The request was executed all the same; the late answer does no harm.
-            #expect(try await answer { () throws(ZooKeeperError) in try await client.exists(late) } != nil)
+            // The server executed the request anyway, and its late response is harmless.
+            #expect(try await retryingTimeouts { () throws(ZooKeeperError) in try await client.exists(late) } != nil)
             await client.close()
         }
     }
 
-    @Test func aCancelledRequestReturnsAtOnce() async throws {
+    @Test func cancelledRequestReturnsImmediately() async throws {
         try await TestServer.with { server in
             let client = try await ZooKeeperClient.connect(.quiet(server.connectString))
             try server.pause()
@@ -180,7 +182,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func requestsMadeWithoutAConnectionWaitForOne() async throws {
+    @Test func requestsWaitForReconnect() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let states = client.states
@@ -199,7 +201,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aRestartOfTheServerSuspendsAndRestoresTheSession() async throws {
+    @Test func serverRestartSuspendsAndRestoresSession() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let seen = Recorder<SessionState>()
@@ -222,7 +224,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anExpiredSessionIsFollowedByANewOne() async throws {
+    @Test func expiredSessionIsReplaced() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let server = try await SharedServer.server.value
@@ -233,9 +235,9 @@ import ZooKeeperTestKit
                 let watch = try await client.getAndWatch(NodePath("/p")).watch
                 try await server.expireSession(of: client)
                 await expect(.sessionExpired) { try await watch.event() }
-                let story = try await Array(states.prefix { $0 != .expired })
-                #expect(story.first == .connected)
-                // Whoever asks meanwhile waits for the next session.
+                let history = try await Array(states.prefix { $0 != .expired })
+                #expect(history.first == .connected)
+                // Requests made in the meantime wait for the next session.
                 #expect(try await client.exists(NodePath("/e")) == nil)
                 #expect(try await client.exists(NodePath("/p")) != nil)
                 #expect(client.sessionID != session)

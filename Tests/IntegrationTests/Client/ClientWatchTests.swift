@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 
 @Suite(.light) struct ClientWatchTests {
-    @Test func aWatchSeesOneEvent() async throws {
+    @Test func watchFiresOnce() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/w")
             try await client.create(path)
@@ -14,7 +14,7 @@ import ZooKeeper
             try await client.set(path, data: [1])
             #expect(try await data.event() == WatchEvent(.dataChanged, path: path))
             try await client.set(path, data: [2])
-            // The same event again, however often it is asked for.
+            // Later calls return the same event.
             #expect(try await data.event() == WatchEvent(.dataChanged, path: path))
             try await client.create(NodePath("/w/child"))
             #expect(try await children.event().kind == .childrenChanged)
@@ -25,7 +25,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aCancelledWaiterLeavesTheWatch() async throws {
+    @Test func cancellingWaiterDoesNotRemoveWatch() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/w")
             try await client.create(path)
@@ -38,7 +38,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aClosedClientEndsTheWatches() async throws {
+    @Test func closeFailsPendingWatches() async throws {
         try await SharedServer.withRoot { configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             try await client.create(NodePath("/w"))
@@ -49,7 +49,7 @@ import ZooKeeper
         }
     }
 
-    @Test func changesFollowAZnodeThatComesAndGoes() async throws {
+    @Test func changesReportCreationUpdatesAndDeletion() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             let client = try await ZooKeeperClient.connect(configuration)
@@ -60,7 +60,7 @@ import ZooKeeper
             #expect(try await changes.next()??.data == [1])
             try await client.set(path, data: [2])
             #expect(try await changes.next()??.data == [2])
-            // The value is told again after an expiry, which may have hidden a change.
+            // The sequence returns the value again after the session expires, because it may have missed a change.
             let states = client.states
             try await server.expireSession(of: client)
             _ = await first(of: states) { $0 == .expired }
@@ -78,7 +78,7 @@ import ZooKeeper
         }
     }
 
-    @Test func aCancelledReaderOfChangesIsDone() async throws {
+    @Test func changeSequenceEndsOnCancellation() async throws {
         try await SharedServer.withClient { client in
             let reader = Task {
                 var count = 0

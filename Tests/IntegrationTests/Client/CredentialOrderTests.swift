@@ -4,8 +4,9 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct CredentialOrderTests {
-    /// The C client puts the packet of a credential ahead of what it has not sent yet: into the middle of a write that was sent in part.
-    @Test func aCredentialDoesNotGetIntoAWrite() async throws {
+    /// The C client queues a credential packet ahead of all unsent data, which could place it in the middle of a
+    /// partially sent write.
+    @Test func credentialDoesNotCorruptPartiallySentWrite() async throws {
         try await SharedServer.withRoot { configuration in
             let (writers, data) = (4, [UInt8](repeating: 65, count: 900_000))
             try await ZooKeeperClient.with(configuration) { reader in

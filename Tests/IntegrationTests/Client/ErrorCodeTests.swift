@@ -3,9 +3,10 @@ import Testing
 @testable import ZooKeeper
 import ZooKeeperTestKit
 
-/// Error codes that only a server of a certain kind, or with an accident, gives. The usual ones are in `ClientNodeTests`.
+/// Error codes that require a specially configured server or a server failure. `ClientNodeTests` covers the common
+/// codes.
 @Suite(.weighty, .serialized) struct ErrorCodeTests {
-    @Test func aServerWithoutExtendedTypesAndWithQuotas() async throws {
+    @Test func disabledTTLAndExceededQuotaAreReported() async throws {
         var configuration = TestServer.Configuration()
         configuration.extendedTypes = false
         configuration.additionalSettings = ["enforceQuota": "true"]
@@ -35,7 +36,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aConnectionThatIsLostWithRequestsOnIt() async throws {
+    @Test func lostConnectionFailsWritesAndRetriesReads() async throws {
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let bridge = try #require(client.keeper.currentSession?.carrier.bridge)
@@ -57,14 +58,14 @@ import ZooKeeperTestKit
                 #expect(await transaction?.code == .connectionLost)
                 #expect(await transaction?.outcomeIsUnknown == true)
                 try await server.restart()
-                // A read is made again on the next connection.
+                // The read is retried on the next connection.
                 #expect(await read == nil)
             }
         }
     }
 
-    /// Two of three members are gone, and the third serves those who do with reading.
-    @Test func aServerThatOnlyReads() async throws {
+    /// Two of the three members are killed, and the third continues to serve read-only clients.
+    @Test func readOnlyServerRejectsWrites() async throws {
         var configuration = TestEnsemble.Configuration()
         configuration.member.jvmOptions = ["-Dreadonlymode.enabled=true"]
         configuration.member.additionalSettings = ["localSessionsEnabled": "true"]
@@ -80,10 +81,11 @@ import ZooKeeperTestKit
                     let states = client.states
                     for other in ensemble.members.dropFirst() { try await other.kill() }
                     _ = await first(of: states) { $0 == .suspended }
-                    // Answered when the member has noticed that it is alone.
+                    // The member responds once it has detected that it has lost the quorum.
                     #expect(try await client.exists(path) != nil)
                     var error = await error { try await client.create(NodePath("/another")) }
-                    // Where two had elected a leader before the next was killed, the last one may notice only at this point.
+                    // If the remaining two members elected a leader between the kills, the last one may not detect the
+                    // loss until now.
                     if error?.code == .connectionLost {
                         error = await self.error { try await client.create(NodePath("/another")) }
                     }

@@ -4,17 +4,17 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Something on a free port of this machine that is no ZooKeeper server, or a bad one.
+/// A local TCP listener that imitates either another protocol or a faulty ZooKeeper server.
 final class FakePeer: Sendable {
     struct Behaviour: Sendable, CustomTestStringConvertible {
         var testDescription: String
-        /// Sent to whoever connects.
+        /// Sent as soon as a client connects.
         var greeting: [UInt8] = []
-        /// Sent in answer to the first bytes that arrive.
+        /// Sent in response to the first bytes received.
         var answer: [UInt8] = []
-        /// The connection is closed when all of that has been sent.
+        /// Whether to close the connection after sending the greeting and the response.
         var closes = false
-        /// The connection is closed by a reset.
+        /// Whether to close the connection with a TCP reset.
         var resets = false
     }
 
@@ -22,23 +22,23 @@ final class FakePeer: Sendable {
     let port: Int
     let behaviour: Behaviour
     private let listener: Int32
-    /// One end is closed in order to stop.
+    /// A socket pair. Closing the write end stops the peer's thread.
     private let wakeUp: (read: Int32, write: Int32)
     private let accepted = Recorder<ContinuousClock.Instant>()
-    /// Resolved by the first connection.
+    /// Resolved when the first client connects.
     let isFound = Promise<Void>()
-    private let isOver = Promise<Void>()
+    private let hasStopped = Promise<Void>()
 
-    /// How many connections there have been.
+    /// The number of connections accepted so far.
     var connections: Int { accepted.all.count }
 
     var connectString: String { "\(host):\(port)" }
 
-    /// Runs `body` while the peer listens. Nothing of it is left afterwards.
+    /// Runs `body` while the peer is listening, and then closes all of the peer's sockets.
     ///
     /// - Parameters:
-    ///   - host: An address of the loopback interface.
-    ///   - port: 0 for any that is free.
+    ///   - host: A loopback address.
+    ///   - port: The port to listen on, or 0 to pick a free one.
     static func with<R>(
         _ behaviour: Behaviour, host: String = "127.0.0.1", port: Int = 0,
         isolation: isolated (any Actor)? = #isolation,
@@ -53,7 +53,7 @@ final class FakePeer: Sendable {
             result = .failure(error)
         }
         close(peer.wakeUp.write)
-        await peer.isOver.value()
+        await peer.hasStopped.value()
         return try result.get()
     }
 
@@ -74,7 +74,7 @@ final class FakePeer: Sendable {
             }
         }
         self.listener = listener
-        try #require(bound, "no listener: \(String(cString: strerror(errno)))")
+        try #require(bound, "cannot listen: \(String(cString: strerror(errno)))")
         self.port = Int(in_port_t(bigEndian: address.sin_port))
         var ends: [Int32] = [-1, -1]
         socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends)
@@ -82,7 +82,7 @@ final class FakePeer: Sendable {
     }
 
     private func run() {
-        /// The connections, and whether the answer is still to be given.
+        /// Maps each open connection to whether it has yet to receive the response.
         var connections: [Int32: Bool] = [:]
         while true {
             var entries = [wakeUp.read, listener].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
@@ -90,7 +90,7 @@ final class FakePeer: Sendable {
             guard poll(&entries, nfds_t(entries.count), -1) > 0 else { continue }
             if entries[0].revents != 0 { break }
             for entry in entries[2...] where entry.revents != 0 {
-                if !answer(entry.fd, isFirst: connections[entry.fd] == true) {
+                if !respond(entry.fd, isFirst: connections[entry.fd] == true) {
                     connections[entry.fd] = nil
                     close(entry.fd)
                 } else {
@@ -113,11 +113,11 @@ final class FakePeer: Sendable {
             }
         }
         for descriptor in [listener, wakeUp.read] + connections.keys { close(descriptor) }
-        isOver.resolve(())
+        hasStopped.resolve(())
     }
 
-    /// Says whether the connection is to be kept.
-    private func answer(_ connection: Int32, isFirst: Bool) -> Bool {
+    /// Reads from a connection, sends the response if it is due, and returns whether to keep the connection open.
+    private func respond(_ connection: Int32, isFirst: Bool) -> Bool {
         var buffer = [UInt8](repeating: 0, count: 65_536)
         guard recv(connection, &buffer, buffer.count, Int32(MSG_DONTWAIT)) > 0 else { return false }
         guard isFirst, !behaviour.answer.isEmpty else { return true }
@@ -126,14 +126,14 @@ final class FakePeer: Sendable {
     }
 
     private func send(_ bytes: [UInt8], _ connection: Int32) {
-        // Small enough for the buffer of the socket.
+        // The data is small enough to fit in the socket buffer.
         if !bytes.isEmpty { _ = Glibc.send(connection, bytes, bytes.count, Int32(MSG_NOSIGNAL)) }
     }
 }
 
 extension FakePeer.Behaviour {
     static let silent = Self(testDescription: "silent")
-    static let closesAtOnce = Self(testDescription: "closes at once", closes: true)
+    static let closesImmediately = Self(testDescription: "closes immediately", closes: true)
     static let http = Self(
         testDescription: "HTTP",
         answer: Array("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 0\r\n\r\n".utf8),
@@ -152,7 +152,7 @@ extension FakePeer.Behaviour {
             greeting: (0..<4096).map { _ in .random(in: 0...255, using: &generator) })
     }
 
-    /// Agrees to a session, as a server does, and then sends `rest`.
+    /// Accepts the session handshake like a real server, and then sends `rest`.
     static func handshake(_ name: String, timeout: Int32 = 4000, rest: [UInt8] = [], closes: Bool = false) -> Self {
         let body: [UInt8] = bytes(0) + bytes(timeout) + [1, 0, 0, 0, 0, 0, 0, 1] + bytes(16) + bytes(0, count: 17)
         return Self(testDescription: name, answer: bytes(Int32(body.count)) + body + rest, closes: closes)

@@ -5,13 +5,13 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Measures what clients cost while nothing can be done.
+/// Measures the CPU time and log output of clients that cannot reach a working server.
 enum IdleCost {
-    /// The first lines come in a burst.
-    static let settling = Duration.seconds(1)
+    /// The delay before the measurement starts, which skips the initial burst of log lines.
+    static let settlingTime = Duration.seconds(1)
     static let span = Duration.seconds(3)
 
-    /// Clients that try to connect to all of these, at the same time.
+    /// Measures concurrent clients, one for each connect string and one for each fake peer.
     static func measure(
         _ servers: [String], _ peers: [FakePeer.Behaviour], connections limit: Int = .max
     ) async throws {
@@ -36,17 +36,17 @@ enum IdleCost {
         for keeper in keepers { await keeper.finished.value() }
     }
 
-    /// A client that was connected, and whose server then has an accident.
+    /// Measures a connected client after `fault` has made its server fail.
     ///
-    /// - Parameter peer: what listens on the server's port afterwards.
+    /// - Parameter peer: A fake peer that takes over the server's port after the fault.
     static func measure(
-        connectedTo server: TestServer, andThen peer: FakePeer.Behaviour? = nil, _ accident: () async throws -> Void
+        connectedTo server: TestServer, andThen peer: FakePeer.Behaviour? = nil, _ fault: () async throws -> Void
     ) async throws {
         let lines = Recorder<String>()
         let client = try await ZooKeeperClient.connect(configuration(server.connectString, lines))
         let watch = try await client.existsAndWatch(NodePath("/w")).watch
         let waiter = Task { try await watch.event() }
-        try await accident()
+        try await fault()
         let request = Task { try await client.get(.root) }
         if let peer {
             try await FakePeer.with(peer, port: server.port) { peer in
@@ -69,14 +69,14 @@ enum IdleCost {
     }
 
     private static func expectQuiet(_ recorders: [Recorder<String>]) async throws {
-        // Time has to pass here: what is measured is what happens meanwhile.
-        try await Task.sleep(for: settling)
+        // Real sleeps are required, because the test measures activity over a period of time.
+        try await Task.sleep(for: settlingTime)
         let lines = recorders.map { $0.all.count }
         let start = OwnProcess.cpuTime
         try await Task.sleep(for: span)
         let share = (OwnProcess.cpuTime - start) / span
         let logged = zip(recorders, lines).map { Double($0.all.count - $1) / (span / .seconds(1)) }
         #expect(share < 0.05, "\(share * 100) % of a core")
-        #expect(logged.allSatisfy { $0 < 10 }, "\(logged) lines a second")
+        #expect(logged.allSatisfy { $0 < 10 }, "\(logged) lines per second")
     }
 }

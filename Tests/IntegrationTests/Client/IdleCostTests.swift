@@ -2,40 +2,41 @@ import TestSupport
 import Testing
 import ZooKeeperTestKit
 
-/// A client that cannot work costs next to nothing. Each test has a process to itself, so that no other test counts.
+/// A client without a working server uses almost no CPU time. Each test runs in its own process so that other tests do
+/// not affect the measurement.
 @Suite(
-    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer costs more than what is measured"))
+    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "sanitizer overhead would dominate the measurement"))
 struct IdleCostTests {
-    @Test func withoutAServer() async {
+    @Test func clientIdlesWithoutServer() async {
         await #expect(processExitsWith: .success) {
-            // Of an even number of servers the C client tries one half, and without a pause (ZOOKEEPER-2466).
+            // With an even number of servers, the C client tries only half of them and never pauses (ZOOKEEPER-2466).
             try await IdleCost.measure(["127.0.0.1:1", "127.0.0.1:1,127.0.0.2:1", "nosuch.invalid:2181"], [])
         }
     }
 
-    @Test func withoutAnAnswer() async {
+    @Test func clientIdlesWithoutHandshakeResponse() async {
         await #expect(processExitsWith: .success) {
-            try await IdleCost.measure([], [.silent, .closesAtOnce, .tls, .redis])
+            try await IdleCost.measure([], [.silent, .closesImmediately, .tls, .redis])
         }
     }
 
-    @Test func withAnotherProtocol() async {
+    @Test func clientIdlesWhenPeerSpeaksAnotherProtocol() async {
         await #expect(processExitsWith: .success) {
             try await IdleCost.measure([], [.http, .ssh, .zeroes, .ones, .random(seed: 1), .random(seed: 2)])
         }
     }
 
-    @Test func withASessionThatLeadsNowhere() async {
+    @Test func clientIdlesWhenPeerFailsAfterHandshake() async {
         await #expect(processExitsWith: .success) {
             try await IdleCost.measure(
                 [],
                 [
-                    .handshake("a session and then silence"), .handshake("a session and then the end", closes: true),
+                    .handshake("handshake, then silence"), .handshake("handshake, then close", closes: true),
                 ], connections: 100)
         }
     }
 
-    @Test func whenTheServerIsGone() async {
+    @Test func clientIdlesAfterServerFailure() async {
         await #expect(processExitsWith: .success) {
             try await TestServer.with { server in
                 try await IdleCost.measure(connectedTo: server) { try server.pause() }

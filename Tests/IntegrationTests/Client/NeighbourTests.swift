@@ -7,10 +7,11 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A process in which another library uses the C client by itself: its multi-threaded build, for all to see.
-@Suite(.runsInOwnProcess, .enabled(if: Neighbour.compiler != nil, "there is no clang beside the Swift compiler"))
+/// Coexistence with another library in the same process that uses the C client directly and loads its multi-threaded
+/// build with globally visible symbols.
+@Suite(.runsInOwnProcess, .enabled(if: Neighbour.compiler != nil, "neither clang nor gcc is on PATH"))
 struct NeighbourTests {
-    @Test func aNeighbourThatWasThereFirst() async {
+    @Test func clientWorksWhenOtherLibraryLoadsFirst() async {
         await #expect(processExitsWith: .success) {
             try await Neighbour.withServers { servers in
                 let neighbour = try await Neighbour()
@@ -20,7 +21,7 @@ struct NeighbourTests {
         }
     }
 
-    @Test func aNeighbourThatComesLater() async {
+    @Test func clientWorksWhenOtherLibraryLoadsLater() async {
         await #expect(processExitsWith: .success) {
             try await Neighbour.withServers { servers in
                 try await ZooKeeperClient.with(.quiet(servers)) { client in
@@ -40,7 +41,7 @@ struct Neighbour {
     private typealias Work = @convention(c) (UnsafeMutableRawPointer, UnsafePointer<CChar>, Int32) -> Int32
     private typealias Close = @convention(c) (UnsafeMutableRawPointer) -> Int32
 
-    /// `nonisolated(unsafe)`: a pointer of the other library, which may be used on any thread.
+    /// A handle from the other library. It is `@unchecked Sendable` because the handle may be used on any thread.
     struct Session: @unchecked Sendable { fileprivate let handle: UnsafeMutableRawPointer }
 
     private let open: Open
@@ -53,7 +54,7 @@ struct Neighbour {
         }
     }
 
-    /// Builds and loads it, as if the program had linked it.
+    /// Builds the library and loads it as if the application had linked against it.
     init() async throws {
         let source = URL(filePath: #filePath).deletingLastPathComponent()
             .appending(path: "../../Neighbour/neighbour.c").path
@@ -73,26 +74,26 @@ struct Neighbour {
     }
 
     func open(_ servers: String) throws -> Session {
-        Session(handle: try #require(open(servers), "the neighbour does not connect"))
+        Session(handle: try #require(open(servers), "the other library failed to connect"))
     }
 
     static func withServers(_ body: @Sendable (String) async throws -> Void) async throws {
         try await TestServer.with { server in try await body(server.connectString) }
     }
 
-    /// Both work at the same time, and both close.
+    /// Runs a workload in both libraries concurrently, and then closes both sessions.
     static func shareTheProcess(_ servers: String, _ neighbour: Neighbour, _ session: Session) async throws {
         let rounds = 500
-        let answer = Promise<Int32>()
+        let successes = Promise<Int32>()
         let (work, handle) = (neighbour.work, session)
-        DetachedThread.start("neighbour") { answer.resolve(work(handle.handle, "/neighbour", Int32(rounds))) }
+        DetachedThread.start("neighbour") { successes.resolve(work(handle.handle, "/neighbour", Int32(rounds))) }
         try await ZooKeeperClient.with(.quiet(servers)) { client in
             let lock = try client.lock("/ours")
             for round in 0..<rounds {
                 let token = try await lock.withLock(timeout: .seconds(30)) { lease in lease.fencingToken }
                 #expect(token.rawValue > 0, "round \(round)")
             }
-            #expect(await answer.value() == rounds)
+            #expect(await successes.value() == rounds)
         }
         #expect(neighbour.close(session.handle) == 0)
     }

@@ -4,7 +4,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// What the log and the errors say while the client has no connection.
+/// Log messages and errors while the client is disconnected.
 @Suite(.patient) struct OutageReportTests {
     @Test func routineReconnectLogsNoWarning() async throws {
         try await SharedServer.withRoot { configuration in
@@ -17,14 +17,14 @@ import ZooKeeperTestKit
                 bridge.callBack()
                 _ = await first(of: states) { $0 == .connected }
             }
-            await logIsWritten()
+            await flushLog()
             #expect(lines.all.contains { $0.hasPrefix("info lost the connection") }, "\(lines.all)")
             #expect(lines.all.contains { $0.hasPrefix("info connected to a server") }, "\(lines.all)")
             #expect(lines.all.allSatisfy { $0.hasPrefix("info") && !$0.contains("retcode") }, "\(lines.all)")
         }
     }
 
-    @Test(.allowsForLateness(of: .seconds(1))) func lastingOutageIsLoggedOnceAndNamedInErrors() async throws {
+    @Test(.allowsForLateness(of: .seconds(1))) func prolongedOutageIsLoggedOnceAndReportedInErrors() async throws {
         let lines = Recorder<String>()
         var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1").logging(to: lines)
         (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(3), .seconds(3))
@@ -35,7 +35,7 @@ import ZooKeeperTestKit
             #expect(error?.detail.contains("127.0.0.1:1: Connection refused") == true, "\(error as Any)")
         }
         await client.close()
-        await logIsWritten()
+        await flushLog()
         #expect(lines.all.count == 1, "\(lines.all)")
         #expect(lines.all.allSatisfy { $0.hasPrefix("warning cannot connect") && $0.contains("Connection refused") })
     }
@@ -49,12 +49,12 @@ import ZooKeeperTestKit
                 for _ in 0..<5 { session.rejected(Refusal(status: -127), details, nil) }
                 #expect(client.explaining("no response").contains("overloaded"))
             }
-            await logIsWritten()
+            await flushLog()
             #expect(lines.all.count { $0.hasPrefix("warning") && $0.contains("overloaded") } == 1, "\(lines.all)")
         }
     }
 
-    private func logIsWritten() async {
+    private func flushLog() async {
         let isWritten = Promise<Void>()
         LogRouter.shared.write { isWritten.resolve(()) }
         await isWritten.value()

@@ -1,8 +1,8 @@
 import Glibc
 
-/// What this process uses. For exit tests, which have a process to themselves.
+/// The resource usage of the current process. Intended for exit tests, which run in their own process.
 enum OwnProcess {
-    /// The time that all threads of this process have run.
+    /// The total CPU time of all threads in this process.
     static var cpuTime: Duration {
         var time = timespec()
         clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
@@ -14,21 +14,22 @@ enum OwnProcess {
         entries(of: "/proc/self/task").map { firstLine(of: "/proc/self/task/\($0)/comm") ?? "" }.sorted()
     }
 
-    /// Those of the C client and of this library, which carry its names. Swift's own come and go as they like.
+    /// The threads of this library and of the C client, which inherit this library's thread names. Swift's own threads
+    /// are excluded because their number varies.
     static var ownThreads: [String] { threads.filter { $0.hasPrefix("zk-") } }
 
-    /// What each open descriptor stands for, sockets without their number.
+    /// The target of each open file descriptor. Sockets are listed without their inode number.
     static var descriptors: [String] {
         entries(of: "/proc/self/fd").compactMap { entry in
             var buffer = [CChar](repeating: 0, count: 256)
-            // The directory that is being read has been closed again.
+            // The descriptor that was used to list the directory is already closed.
             guard readlink("/proc/self/fd/\(entry)", &buffer, buffer.count - 1) > 0 else { return nil }
             return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
                 .split(separator: ":").first.map(String.init)
         }.sorted()
     }
 
-    /// The memory that is in use, in KiB.
+    /// The resident memory, in KiB.
     static var residentKibibytes: Int {
         // Total size and resident size, in pages.
         let pages = firstLine(of: "/proc/self/statm")?.split(separator: " ").dropFirst().first.flatMap { Int($0) }

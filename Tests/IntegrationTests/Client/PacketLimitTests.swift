@@ -4,10 +4,10 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What comes near the limit of a packet, 1 MiB. The servers are their own: these are loads that other tests would feel.
+/// Workloads near the 1 MiB packet limit. Each test starts its own server, because the load would disturb other tests.
 @Suite(.weighty, .serialized) struct PacketLimitTests {
-    /// The server's limit of 1 MiB is one for requests; the C client takes longer answers.
-    @Test func aQueueWhoseListIsLargerThanAPacket() async throws {
+    /// The server's 1 MiB limit applies only to requests. The C client accepts larger responses.
+    @Test func lockHandlesChildListLargerThanPacketLimit() async throws {
         try await TestServer.withPatience { _, configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             let lock = try client.lock("/lock")
@@ -34,10 +34,13 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: The C client sets all watches again in one packet; over the server's limit it would reconnect for ever
+    // MARK: Restoring watches
 
-    @Test(.enabled(if: !Sanitizer.isOn, "with a sanitizer 5,000 requests take longer than one may"))
-    func fiveThousandWatchesLiveThroughARestart() async throws {
+    // The C client restores all watches in a single packet. If that packet exceeded the server's limit, the client
+    // would reconnect indefinitely.
+
+    @Test(.enabled(if: !Sanitizer.isOn, "5,000 requests exceed the request timeout under a sanitizer"))
+    func fiveThousandWatchesSurviveRestart() async throws {
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let count = 5000
@@ -58,52 +61,53 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneTooManyIsRefusedAndTheOthersLiveThroughARestart() async throws {
+    @Test func excessWatchIsRejectedAndOthersSurviveRestart() async throws {
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let name = String(repeating: "x", count: 4000)
                 var watches: [Watch] = []
-                var refusal: ZooKeeperError?
-                while refusal == nil, watches.count < 1000 {
+                var rejection: ZooKeeperError?
+                while rejection == nil, watches.count < 1000 {
                     do throws(ZooKeeperError) {
                         watches.append(try await client.existsAndWatch(try NodePath("/\(watches.count)-\(name)")).watch)
                     } catch {
-                        refusal = error
+                        rejection = error
                     }
                 }
                 #expect(watches.count == 1_000_000 / 4009)
-                #expect(refusal?.code == .tooManyWatches)
-                #expect(refusal?.detail.contains("use more clients") == true, "\(refusal?.detail ?? "")")
+                #expect(rejection?.code == .tooManyWatches)
+                #expect(rejection?.detail.contains("use more clients") == true, "\(rejection?.detail ?? "")")
 
                 let states = Recorder<SessionState>()
-                let told = client.states
-                let follower = Task { for await state in told { states.append(state) } }
+                let stateChanges = client.states
+                let collector = Task { for await state in stateChanges { states.append(state) } }
                 try await server.restart()
                 for watch in watches { try await client.create(watch.path) }
                 for watch in watches { #expect(try await watch.event().kind == .created) }
-                // All that it was told; it may be late to hear of it.
+                // Wait for the collector task, which may lag behind the state changes.
                 while states.all.count < 3 { try await Task.sleep(for: .milliseconds(5)) }
                 #expect(states.all == [.connected, .suspended, .connected])
-                // What has fired makes room.
+                // Watches that have fired no longer count towards the limit.
                 try await client.delete(watches[0].path)
                 _ = try await client.existsAndWatch(watches[0].path)
-                follower.cancel()
+                collector.cancel()
             }
         }
     }
 
-    @Test func watchesThatNobodyWaitsForMakeRoom() async throws {
+    @Test func unusedWatchesAreRemovedToMakeRoom() async throws {
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 func path(_ number: Int) throws -> NodePath {
                     try NodePath("/\(number)-\(String(repeating: "x", count: 4000))")
                 }
                 let kept = try await client.existsAndWatch(path(0)).watch
-                // Those of the first ones are given up. With the multi-threaded build, all of them stay.
+                // The client removes the oldest unused watches to make room. The multi-threaded build keeps all of
+                // them.
                 let isThreaded = try CClient.opened().isThreaded
                 for number in 1..<(isThreaded ? 200 : 600) { _ = try await client.existsAndWatch(path(number)) }
                 let again = try await client.existsAndWatch(path(1)).watch
-                // The server still reports this one.
+                // The server still sends an event for this watch.
                 try await client.create(path(2))
                 let states = client.states
                 try await server.restart()

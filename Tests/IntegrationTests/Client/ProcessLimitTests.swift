@@ -4,7 +4,8 @@ import Testing
 
 @testable import ZooKeeper
 
-/// The descriptors and threads of a session, with either build of the C client. Each test has a process to itself.
+/// A session's use of file descriptors and threads, with either build of the C client. Each test runs in its own
+/// process.
 @Suite(.runsInOwnProcess) struct ProcessLimitTests {
     @Test func childProcessesInheritNoDescriptor() async {
         await #expect(processExitsWith: .success) {
@@ -19,16 +20,17 @@ import Testing
         }
     }
 
-    /// Without this limit, a holder whose server's machine goes silent notices that only after its lease has ended.
+    /// Without this timeout, a holder would not detect that its server's host has stopped responding until after its
+    /// lease has expired.
     @Test func kernelDropsASilentConnectionOnceAnotherServerIsKnown() async {
         await #expect(processExitsWith: .success) {
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
-                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [0])
+                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [0])
                 alone.keeper.currentSession?.carrier.bridge?.addHosts(["127.0.0.2:1"])
-                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [50_000])
+                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
-                #expect(ProcessLimitTests.silenceLimits(towards: peer) == [50_000, 50_000])
+                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000, 50_000])
                 async let closing: Void = alone.close()
                 await other.close()
                 await closing
@@ -36,7 +38,8 @@ import Testing
         }
     }
 
-    /// Each number of free descriptors makes another step fail: loading the library, the lookup, the pipe or the socket.
+    /// Depending on how many descriptors are free, a different step fails: loading the library, the DNS lookup, the
+    /// pipe or the socket.
     @Test func descriptorShortageIsNotBlamedOnTheServer() async {
         await #expect(processExitsWith: .success) {
             await ProcessLimitTests.startTimer()
@@ -89,7 +92,7 @@ import Testing
                     ) { _, _ in }
                 }
             }
-            // Closing a client is the remedy, so it must not need a new thread.
+            // Closing a client is how an application frees threads, so it must not need a new thread.
             await client.close()
             #expect(session.closed.current != nil)
         }
@@ -107,7 +110,7 @@ import Testing
         return client
     }
 
-    /// Returns when the timer thread has its descriptor.
+    /// Returns once the timer thread has opened its file descriptor.
     private static func startTimer() async {
         let hasFired = Promise<Void>()
         TimerThread.shared.schedule(at: .now) { hasFired.resolve(()) }
@@ -116,7 +119,7 @@ import Testing
 
     private static var inheritable: Set<Int32> { Set((0..<1024).filter { fcntl($0, F_GETFD) == 0 }) }
 
-    private static func silenceLimits(towards peer: FakePeer) -> [Int32] {
+    private static func userTimeouts(towards peer: FakePeer) -> [Int32] {
         (0..<1024).filter { port(of: $0, getpeername) == peer.port }.map { socket in
             var (limit, length) = (Int32(-1), socklen_t(MemoryLayout<Int32>.size))
             getsockopt(socket, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &limit, &length)

@@ -2,14 +2,14 @@ import Glibc
 import Testing
 import ZooKeeper
 
-/// Stands between a client and a server, and asks for a read-only session in the client's name.
+/// A proxy between a client and a server that modifies the handshake to allow a read-only session.
 ///
-/// The client never asks for one itself; so this is the way to hear from a real server that it does not write.
+/// The client never requests such a session, so this is the only way to get a `notReadOnly` error from a real server.
 final class ReadOnlyRelay: Sendable {
     let port: Int
     private let target: Int
     private let listener: Int32
-    private let isOver = Promise<Void>()
+    private let hasStopped = Promise<Void>()
 
     var connectString: String { "127.0.0.1:\(port)" }
 
@@ -25,9 +25,9 @@ final class ReadOnlyRelay: Sendable {
         } catch {
             result = .failure(error)
         }
-        // Wakes up whoever accepts.
+        // Unblock the thread that is waiting in `accept`.
         shutdown(relay.listener, Int32(SHUT_RDWR))
-        await relay.isOver.value()
+        await relay.hasStopped.value()
         return try result.get()
     }
 
@@ -43,7 +43,7 @@ final class ReadOnlyRelay: Sendable {
             }
         }
         self.listener = listener
-        try #require(isBound, "no listener: \(String(cString: strerror(errno)))")
+        try #require(isBound, "cannot listen: \(String(cString: strerror(errno)))")
         port = Int(in_port_t(bigEndian: address.sin_port))
     }
 
@@ -60,7 +60,7 @@ final class ReadOnlyRelay: Sendable {
             DetachedThread.start("relay") { [self] in relay(client) }
         }
         close(listener)
-        isOver.resolve(())
+        hasStopped.resolve(())
     }
 
     private func relay(_ client: Int32) {
@@ -73,7 +73,8 @@ final class ReadOnlyRelay: Sendable {
                 connect(server, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
             }
         }
-        // The last byte of the handshake's two packets: "may be read-only", and "is read-only".
+        // The last byte of the handshake request means "may be read-only", and that of the response means "is
+        // read-only".
         guard isConnected, pass(from: client, to: server, lastByte: 1), pass(from: server, to: client, lastByte: 0)
         else { return }
         var entries = [client, server].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }

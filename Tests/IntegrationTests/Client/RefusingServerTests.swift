@@ -4,7 +4,8 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Servers that lack the last transaction that a client has seen refuse its session for ever, and serve everybody else.
+/// A server that is behind a client's last seen zxid rejects that client's session indefinitely, while it serves other
+/// sessions normally.
 @Suite(.patient) struct RefusingServerTests {
     private static let configuration = {
         var configuration = TestServer.Configuration()
@@ -22,7 +23,7 @@ import ZooKeeperTestKit
         try FileManager.default.removeItem(atPath: server.directory + "/data/version-2")
     }
 
-    private func expectToWorkAgain(_ client: ZooKeeperClient, after session: Int64?) async throws {
+    private func expectRecovery(_ client: ZooKeeperClient, after session: Int64?) async throws {
         try await within(.seconds(60)) {
             while client.sessionID == session || client.state != .connected {
                 _ = await first(of: client.states) { $0 == .connected && client.sessionID != session }
@@ -33,18 +34,18 @@ import ZooKeeperTestKit
         await client.close()
     }
 
-    @Test func aServerThatComesBackEmptyIsUsedAgain() async throws {
+    @Test func clientRecoversAfterServerLosesData() async throws {
         try await TestServer.with(Self.configuration) { server in
             let client = try await client(of: server)
             let session = client.sessionID
             try await server.kill()
             try removeData(of: server)
             try await server.restart()
-            try await expectToWorkAgain(client, after: session)
+            try await expectRecovery(client, after: session)
         }
     }
 
-    @Test func aServerThatIsRestoredFromAnOlderCopyIsUsedAgain() async throws {
+    @Test func clientRecoversAfterServerIsRestoredFromBackup() async throws {
         try await TestServer.with(Self.configuration) { server in
             let (data, copy) = (server.directory + "/data/version-2", server.directory + "/copy")
             try await server.kill()
@@ -56,12 +57,12 @@ import ZooKeeperTestKit
             try removeData(of: server)
             try FileManager.default.copyItem(atPath: copy, toPath: data)
             try await server.restart()
-            try await expectToWorkAgain(client, after: session)
+            try await expectRecovery(client, after: session)
         }
     }
 
-    /// A lock may create a missing root, but nothing above it.
-    @Test func aRootOfTwoLevelsIsCreatedAgain() async throws {
+    /// A lock can create a missing chroot znode, but not its ancestors.
+    @Test func nestedChrootIsRecreatedAfterDataLoss() async throws {
         try await TestServer.with(Self.configuration) { server in
             let configuration = ZooKeeperClient.Configuration.quiet(
                 server.connectString + "/prod/shop", sessionTimeout: .seconds(4))
@@ -75,7 +76,7 @@ import ZooKeeperTestKit
             try await server.kill()
             try removeData(of: server)
             try await server.restart()
-            // The holder has lost its lock with the session, and does not come back for it.
+            // The holder lost the lock when its session ended and does not request it again.
             let lease = try await within(.seconds(60)) { try await waiting.value }
             #expect(lease.isHeld)
             await lease.release()
@@ -85,18 +86,18 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The client has looked for the old ones for long by then.
-    @Test func otherServersAreUsedThatAreNamedLateInAnOutage() async throws {
+    /// By the time of the update, the client has been trying to reach the old servers for a long time.
+    @Test func serversUpdatedLateInOutageAreUsed() async throws {
         try await TestServer.with(Self.configuration) { old in
             try await TestServer.with(Self.configuration) { new in
                 let client = try await client(of: old)
                 let session = client.sessionID
                 try await old.kill()
                 _ = await first(of: client.states) { $0 == .suspended }
-                // A second session is sent to look for servers after three quarters of the timeout.
+                // The client starts a probe session after three quarters of the session timeout.
                 try await Task.sleep(for: client.sessionTimeout * 2)
                 try await client.updateServers(new.connectString)
-                try await expectToWorkAgain(client, after: session)
+                try await expectRecovery(client, after: session)
             }
         }
     }

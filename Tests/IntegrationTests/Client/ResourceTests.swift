@@ -3,14 +3,15 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Nothing is left of a client that was closed. The tests that count have a process to themselves.
+/// A closed client leaks no threads, file descriptors or memory. Each test runs in its own process so that it can count
+/// them.
 @Suite(
-    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer costs more than what is measured"))
+    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "sanitizer overhead would dominate the measurement"))
 struct ResourceTests {
-    @Test func aHundredClientLifetimes() async {
+    @Test func hundredClientLifetimesLeakNothing() async {
         await #expect(processExitsWith: .success) {
             try await TestServer.with { server in
-                try await ResourceTests.expectFlat(rounds: 100) { number in
+                try await ResourceTests.expectNoLeaks(rounds: 100) { number in
                     try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                         let path = try NodePath("/n\(number)")
                         try await client.create(path, data: [UInt8](repeating: 1, count: 10_000))
@@ -24,18 +25,19 @@ struct ResourceTests {
         }
     }
 
-    @Test func clientsThatNeverConnect() async {
+    @Test func failedConnectsLeakNothing() async {
         await #expect(processExitsWith: .success) {
-            for peer in [FakePeer.Behaviour.silent, .closesAtOnce, .http] {
+            for peer in [FakePeer.Behaviour.silent, .closesImmediately, .http] {
                 try await FakePeer.with(peer) { peer in
-                    try await ResourceTests.expectFlat(rounds: 4) { number in
+                    try await ResourceTests.expectNoLeaks(rounds: 4) { number in
                         var configuration = ZooKeeperClient.Configuration.quiet(peer.connectString)
                         configuration.connectTimeout = .milliseconds(50)
                         let client = try? await ZooKeeperClient.connect(configuration)
                         #expect(client == nil)
-                        // Ended at any point of the way.
+                        // Cancel at a different stage of connecting in each round.
                         let connecting = Task { try await ZooKeeperClient.connect(configuration) }
-                        // Not `Task.sleep`: the descriptors that Dispatch opens for its first timer would be counted.
+                        // Avoid `Task.sleep`, because the descriptors that Dispatch opens for its first timer would be
+                        // counted.
                         let pause = Promise<Void>()
                         TimerThread.shared.schedule(at: .now + .microseconds(number * 200)) { pause.resolve(()) }
                         await pause.value()
@@ -47,20 +49,20 @@ struct ResourceTests {
         }
     }
 
-    /// What there is after the last round is what there was after the first ones.
-    static func expectFlat(rounds: Int, _ round: (Int) async throws -> Void) async throws {
+    /// Expects resource usage after the last round to match the baseline taken after the first quarter of the rounds.
+    static func expectNoLeaks(rounds: Int, _ round: (Int) async throws -> Void) async throws {
         var (descriptors, memory): ([String], Int) = ([], 0)
         let sockets = OwnProcess.descriptors.count { $0 == "socket" }
         for number in 0..<rounds {
             try await round(number)
-            // What is needed once is there then, and the allocator has what it wants.
+            // By this round, one-time initialization is complete and the allocator has warmed up.
             guard number == rounds / 4 else { continue }
-            await onlyTheThreadsOfAllAreLeft()
+            await expectOnlySharedThreads()
             await until { OwnProcess.descriptors.count { $0 == "socket" } <= sockets }
             (descriptors, memory) = (OwnProcess.descriptors, OwnProcess.residentKibibytes)
         }
-        await onlyTheThreadsOfAllAreLeft()
-        // A fake peer closes its end when it has seen the client close.
+        await expectOnlySharedThreads()
+        // A fake peer closes its socket only after it has seen the client close.
         var open: [String] = []
         await until {
             open = OwnProcess.descriptors
@@ -68,12 +70,14 @@ struct ResourceTests {
         }
         #expect(open == descriptors, "\(open) instead of \(descriptors)")
         let grown = OwnProcess.residentKibibytes - memory
-        #expect(grown < 2048, "grown by \(grown) KiB")
+        #expect(grown < 2048, "memory grew by \(grown) KiB")
     }
 
-    /// The two that serve all clients. A thread is listed for a moment after it has done its last work.
-    private static func onlyTheThreadsOfAllAreLeft() async {
-        // Read once: the thread that was to open a session may begin only when the client has been closed.
+    /// Expects only the two threads shared by all clients to remain. Polls, because a thread stays listed briefly after
+    /// it has finished.
+    private static func expectOnlySharedThreads() async {
+        // Check the snapshot instead of reading again, because the thread that opens a session may start after the
+        // client has closed.
         var threads: [String] = []
         await until {
             threads = OwnProcess.ownThreads
@@ -83,7 +87,7 @@ struct ResourceTests {
     }
 
     private static func until(_ condition: () -> Bool) async {
-        // The C client may take six seconds to close, and a thread of a busy machine as long to begin.
+        // The C client may take six seconds to close, and on a busy machine a thread may take as long to start.
         let deadline = ContinuousClock.now + .seconds(60)
         while !condition(), ContinuousClock.now < deadline { await Task.yield() }
     }

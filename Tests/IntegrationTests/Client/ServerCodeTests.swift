@@ -6,7 +6,7 @@ import Testing
 
 /// The message for each status of `zookeeper.h`, and for those that only the server defines (-12, -122 and -125).
 @Suite(.light) struct ServerCodeTests {
-    /// The statuses that make a recipe fail, with words of their messages.
+    /// The statuses that make a recipe fail, each with a substring of its expected message.
     private static let fatal: [(Int32, String)] = [
         (-3, "resynchronize"), (-5, "could not decode"), (-6, "extendedTypesEnabled"), (-8, "invalid argument"),
         (-13, "has no quorum"), (-14, "being reconfigured"), (-15, "TLS"), (-100, "check its log"),
@@ -23,7 +23,7 @@ import Testing
         (-122, "allow more time"), (-124, "require authentication"), (-127, "overloaded"),
     ]
 
-    @Test(arguments: fatal + others) func messageNamesPathAndCause(status: Int32, words: String) throws {
+    @Test(arguments: fatal + others) func messageIncludesPathAndCause(status: Int32, words: String) throws {
         let error = RequestFailure(Refusal(status: status).code).error(operation: "set", path: try NodePath("/n"))
         #expect("\(error)".hasPrefix("set /n: ") && error.detail.contains(words), "\(error)")
     }

@@ -4,7 +4,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Server settings that keep this client from working. Each error has to name the setting.
+/// Server settings that prevent this client from working. Each error must mention the setting responsible.
 @Suite(.weighty) struct ServerSettingTests {
     private static let credential = Credential.digest(user: "shop", password: "secret")
 
@@ -29,7 +29,7 @@ import ZooKeeperTestKit
 
     /// The C client discards the rejection of the request that restores its watches.
     @Test func authenticationRequiredAfterARestartEndsASessionWithWatches() async throws {
-        // The JVM reads this file of options at each start.
+        // The JVM rereads this options file each time it starts.
         let options = FileManager.default.temporaryDirectory.appending(path: "jvm-options-\(UUID())")
         try Data().write(to: options)
         defer { try? FileManager.default.removeItem(at: options) }

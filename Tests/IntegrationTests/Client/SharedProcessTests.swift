@@ -4,16 +4,16 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// What the rest of a process notices of a client in it.
+/// Side effects of a client on the rest of its process.
 @Suite(.runsInOwnProcess) struct SharedProcessTests {
-    /// At each event of a session the C client compares all numbers of watches with one another.
-    @Test(.allowsForLateness(of: .milliseconds(300)), .enabled(if: !Sanitizer.isOn, "a sanitizer makes the reads late"))
-    func aClientWithManyWatchesDelaysNoOther() async {
+    /// On each session event, the C client compares every watch ID with every other one.
+    @Test(.allowsForLateness(of: .milliseconds(300)), .enabled(if: !Sanitizer.isOn, "a sanitizer slows the reads"))
+    func clientWithManyWatchesDoesNotDelayOtherClients() async {
         await #expect(processExitsWith: .success) {
             try await TestServer.withPatience { server, configuration in
-                try await TestServer.with { calmServer in
+                try await TestServer.with { idleServer in
                     let many = try await ZooKeeperClient.connect(configuration)
-                    let other = try await ZooKeeperClient.connect(.quiet(calmServer.connectString))
+                    let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))
                     let session = many.sessionID
                     let watches = try await SharedProcessTests.watches(of: many, count: 60_000)
                     let (reads, states) = (Recorder<Duration>(), many.states)
@@ -41,8 +41,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The C client would seed `random()` for each connection attempt.
-    @Test func theSeedOfTheProgramStays() async {
+    /// By itself, the C client would reseed `random()` on each connection attempt.
+    @Test func applicationRandomSeedIsPreserved() async {
         await #expect(processExitsWith: .success) {
             srand48(7)
             let number = drand48()
@@ -66,16 +66,17 @@ import ZooKeeperTestKit
         }
     }
 
-    /// By `drand48()` the C client decides whether to move to a new server. The clients of all processes would move at once.
-    @Test func aProgramWithoutASeedGetsOne() async {
+    /// The C client uses `drand48()` to decide whether to move to a new server. Without a seed, the clients in all
+    /// processes would move at the same time.
+    @Test func unseededGeneratorIsSeeded() async {
         await #expect(processExitsWith: .success) {
             _ = try CClient.opened()
-            // Without a seed, the first number is next to nothing.
+            // Without a seed, the first number is almost zero.
             #expect(drand48() > 1e-9)
         }
     }
 
-    /// For znodes that do not exist.
+    /// Sets `count` watches on znodes that do not exist.
     private static func watches(of client: ZooKeeperClient, count: Int) async throws -> [Watch] {
         try await withThrowingTaskGroup { group in
             for start in stride(from: 0, to: count, by: 1000) {

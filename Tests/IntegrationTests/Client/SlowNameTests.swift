@@ -4,14 +4,14 @@ import Testing
 
 @testable import ZooKeeper
 
-/// A name server that does not respond for some members of the ensemble.
+/// Connecting when the DNS server does not respond for some members of the ensemble.
 @Suite(.light) struct SlowNameTests {
-    /// A name without an entry blocks its lookup until it gets one, or until the test ends.
+    /// A fake DNS server. A lookup of a name without a record blocks until the test adds one or ends.
     private final class NameServer: Sendable {
-        let asked = Recorder<String>()
-        private let state = Locked<(records: [String: [String]], waiting: [Latch], isOver: Bool)>(([:], [], false))
+        let queries = Recorder<String>()
+        private let state = Locked<(records: [String: [String]], waiting: [Latch], isStopped: Bool)>(([:], [], false))
 
-        /// - Parameter addresses: empty for a name that does not exist, `nil` for one that blocks.
+        /// - Parameter addresses: An empty array for a name that does not exist, or `nil` to make lookups block.
         func set(_ name: String, to addresses: [String]?) {
             let waiting = state.withLock { state in
                 state.records[name] = addresses
@@ -21,16 +21,16 @@ import Testing
         }
 
         func stop() {
-            state.withLock { $0.isOver = true }
+            state.withLock { $0.isStopped = true }
             set("", to: nil)
         }
 
         func resolve(_ server: ConnectString.Server) -> HostResolver.Answer {
             let latch = Latch()
             state.withLock { $0.waiting.append(latch) }
-            asked.append(server.host)
+            queries.append(server.host)
             while true {
-                if let addresses = state.withLock({ $0.isOver ? [] : $0.records[server.host] }) {
+                if let addresses = state.withLock({ $0.isStopped ? [] : $0.records[server.host] }) {
                     return HostResolver.Answer(addresses: addresses, failure: addresses.isEmpty ? "unknown" : nil)
                 }
                 latch.wait()
@@ -38,12 +38,13 @@ import Testing
         }
     }
 
-    /// In the initial records, stands for the address of the working server.
+    /// A placeholder in the initial records for the address of the working server.
     private static let working = "working"
 
-    /// Runs `body` with a client of the names `a`, `b` and `c`, and the address of a working server.
+    /// Runs `body` with a keeper for the hosts `a`, `b` and `c`, the fake DNS server, and the address of a working
+    /// server.
     ///
-    /// - Parameter records: the initial addresses of the names.
+    /// - Parameter records: The initial addresses of each host.
     private func withKeeper(
         sessionTimeout: Duration = .seconds(6), connectTimeout: Duration = .seconds(60),
         records: [String: [String]], _ body: (SessionKeeper, NameServer, String) async throws -> Void
@@ -63,7 +64,7 @@ import Testing
         await keeper.finished.value()
     }
 
-    /// Waits for a state that no event reports.
+    /// Polls for a condition that no event reports.
     private func until(_ condition: @escaping @Sendable () -> Bool) async throws {
         try await within(.seconds(60)) { while !condition() { try await Task.sleep(for: .milliseconds(10)) } }
     }
@@ -89,9 +90,9 @@ import Testing
         }
     }
 
-    @Test func errorNamesPendingLookupsWhenNoNameResolves() async throws {
+    @Test func errorListsPendingLookupsWhenNoNameResolves() async throws {
         try await withKeeper(connectTimeout: .seconds(1), records: [:]) { keeper, names, _ in
-            try await until { names.asked.all.count == 3 }
+            try await until { names.queries.all.count == 3 }
             let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
             #expect(error?.code == .hostNotFound)
             for name in ["a", "b", "c"] {
@@ -100,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func errorNamesPendingLookupsWhenTheResolvedServerIsDown() async throws {
+    @Test func errorListsPendingLookupsWhenResolvedServerIsDown() async throws {
         try await withKeeper(connectTimeout: .seconds(1), records: ["a": ["127.0.0.1:1"]]) { keeper, _, _ in
             try await until { keeper.currentSession != nil }
             let error = await #expect(throws: ZooKeeperError.self) { try await keeper.firstConnection() }
@@ -132,16 +133,16 @@ import Testing
             try await until { keeper.currentSession != nil }
             names.set("a", to: [address])
             try await keeper.firstConnection()
-            #expect(names.asked.all.count { $0 == "b" } == 1)
+            #expect(names.queries.all.count { $0 == "b" } == 1)
         }
     }
 
-    @Test func scoutConnectsWhileOtherNamesArePending() async throws {
+    @Test func probeSessionConnectsWhileOtherNamesArePending() async throws {
         try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working]]) { keeper, _, _ in
             try await keeper.firstConnection()
             let bridge = try #require(keeper.currentSession?.carrier.bridge)
             let states = keeper.broadcast.states()
-            // Only a scout that has connected can end a session that reaches no server.
+            // A session that cannot reach any server is ended only after a probe session has connected.
             bridge.sendAway()
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }
@@ -167,7 +168,7 @@ import Testing
 
     @Test func updateRescuesAClientWhoseNamesAreAllPending() async throws {
         try await withKeeper(records: ["d": [Self.working]]) { keeper, names, _ in
-            try await until { names.asked.all.count == 3 }
+            try await until { names.queries.all.count == 3 }
             try await keeper.update(ConnectString("d:1"))
             try await keeper.firstConnection()
         }
@@ -184,7 +185,7 @@ import Testing
         try await withKeeper(records: [:]) { keeper, names, _ in
             let cancelled = Task { try await keeper.update(ConnectString("d:1")) }
             let closed = Task { try await keeper.update(ConnectString("e:1")) }
-            try await until { names.asked.all.count == 5 }
+            try await until { names.queries.all.count == 5 }
             cancelled.cancel()
             await expect(.cancelled) { try await cancelled.value }
             keeper.close()

@@ -3,9 +3,10 @@ import Testing
 import ZooKeeper
 
 @Suite(.light) struct TransactionModeTests {
-    /// The server answers the creation of a container with a `Stat` behind the path, which the C client takes for the next result.
+    /// When the server creates a container, its response includes a `Stat` after the path, which the C client misreads
+    /// as the next result.
     @Test
-    func aContainerInATransactionIsRefused() async throws {
+    func containerInTransactionIsRejected() async throws {
         try await SharedServer.withClient { client in
             for number in 0..<200 {
                 var transaction = Transaction()

@@ -2,15 +2,17 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-/// Whatever answers at the address: a clear error within the connect timeout, and a process that lives on.
+/// If the peer is not a working ZooKeeper server, `connect` throws a clear error within the connect timeout and does
+/// not crash the process.
 ///
-/// In processes of their own: the other tests keep the threads of Swift's pool busy for seconds, and time is measured here.
+/// These tests measure time, so they run in their own processes. Other tests can keep Swift's thread pool busy for
+/// seconds.
 @Suite(
-    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "times are measured, which a sanitizer changes"),
+    .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer would distort the timing"),
     .allowsForLateness(of: .milliseconds(300)), .serialized) struct WrongPeerTests
 {
-    /// Their first bytes look like an agreed session to the C client.
-    @Test func anotherProtocolIsNamed() async {
+    /// The C client mistakes the first bytes from these peers for a successful handshake.
+    @Test func otherProtocolFailsWithNotZooKeeper() async {
         await #expect(processExitsWith: .success) {
             let errors = try await WrongPeer.errors(from: [.http, .ones, .random(seed: 1), .random(seed: 2)])
             for (peer, error) in errors {
@@ -21,11 +23,11 @@ import ZooKeeper
         }
     }
 
-    @Test func whatNeverAnswersIsGivenUpInTime() async {
+    @Test func unresponsivePeerFailsWithConnectTimeout() async {
         await #expect(processExitsWith: .success) {
             let errors = try await WrongPeer.errors(from: [
-                .silent, .closesAtOnce, .redis, .tls, .handshake("a session and then silence"),
-                .handshake("a session and then the end", closes: true),
+                .silent, .closesImmediately, .redis, .tls, .handshake("handshake, then silence"),
+                .handshake("handshake, then close", closes: true),
             ])
             for (peer, error) in errors {
                 #expect(error?.code == .connectTimedOut, "\(peer): \(String(describing: error))")
@@ -36,8 +38,8 @@ import ZooKeeper
         }
     }
 
-    /// Which of the two depends on how many of the bytes arrive at once.
-    @Test func theRestIsOneOrTheOther() async {
+    /// The error code depends on how many bytes arrive in the first read.
+    @Test func ambiguousPeerFailsWithNotZooKeeperOrTimeout() async {
         await #expect(processExitsWith: .success) {
             let errors = try await WrongPeer.errors(from: [.ssh, .zeroes, .random(seed: 3), .random(seed: 4)])
             for (peer, error) in errors {
@@ -51,7 +53,7 @@ import ZooKeeper
 private enum WrongPeer {
     static let connectTimeout = Duration.seconds(2)
 
-    /// What comes of connecting to each of these, at the same time.
+    /// Connects to each peer concurrently and returns the resulting errors.
     static func errors(from peers: [FakePeer.Behaviour]) async throws -> [(String, ZooKeeperError?)] {
         try await withThrowingTaskGroup { group in
             for peer in peers { group.addTask { (peer.testDescription, try await error(from: peer)) } }
@@ -66,7 +68,7 @@ private enum WrongPeer {
             let start = ContinuousClock.now
             let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
             let elapsed = ContinuousClock.now - start
-            // What was half open takes up to two seconds to close.
+            // A half-open connection takes up to two seconds to close.
             #expect(elapsed < connectTimeout + .seconds(3), "\(behaviour.testDescription): \(elapsed)")
             return error
         }

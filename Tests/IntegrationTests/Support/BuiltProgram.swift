@@ -2,14 +2,14 @@ import FoundationEssentials
 import Subprocess
 import Testing
 
-/// A program of this package, as it was built along with the tests.
+/// An executable from this package that was built along with the tests.
 struct BuiltProgram {
     let path: String
 
     init(_ name: String) throws {
-        // The programs lie beside the bundle of the tests.
+        // The executables are in the same directory as the test bundle.
         let bundle = try #require(
-            CommandLine.arguments.first { $0.contains(".xctest") }, "cannot tell where the programs were built")
+            CommandLine.arguments.first { $0.contains(".xctest") }, "cannot locate the build directory")
         var directory = bundle[...]
         while let slash = directory.lastIndex(of: "/") {
             let isBundle = directory[slash...].hasSuffix(".xctest")
@@ -19,7 +19,7 @@ struct BuiltProgram {
         path = "\(directory)/\(name)"
     }
 
-    /// Runs it to its end.
+    /// Runs the executable and waits for it to exit.
     func run(_ arguments: [String]) async throws -> (status: TerminationStatus, output: String, error: String) {
         let result = try await Subprocess.run(
             .name("env"), arguments: Arguments([path] + arguments), output: .string(limit: 10_000_000),

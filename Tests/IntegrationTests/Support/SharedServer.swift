@@ -4,7 +4,8 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// One server for all tests that do not harm it; each works below a root of its own. It ends with the process.
+/// A server shared by all tests that do not disrupt it. Each test uses its own chroot. The server stops when the
+/// process exits.
 enum SharedServer {
     static let server = Task { try await start() }
 
@@ -13,14 +14,14 @@ enum SharedServer {
         Task {
             do {
                 var configuration = TestServer.Configuration()
-                // A hundred tests depend on it, and all begin at once.
+                // About a hundred tests depend on this server, and they all start at the same time.
                 configuration.startTimeout = .seconds(120)
-                // A znode that the server removes by itself would surprise those who compare each step.
+                // Delay container cleanup, which would interfere with tests that compare the state after each step.
                 configuration.containerCheckInterval = .seconds(3600)
                 configuration.additionalSettings["maxSessionTimeout"] = "30000"
                 try await TestServer.with(configuration) { server in
                     continuation.yield(server)
-                    // Until the process ends; the server's guardian sees to the rest.
+                    // Suspend until the process exits. The server's watchdog process then cleans up.
                     await withUnsafeContinuation { (_: UnsafeContinuation<Void, Never>) in }
                 }
             } catch {
@@ -31,7 +32,7 @@ enum SharedServer {
         throw CancellationError()
     }
 
-    /// Whether the server is one of those that refuse `exists` to whoever may not read.
+    /// Whether this server version requires the read permission for `exists`.
     static let existsNeedsRead = Task {
         try await withClient { client in
             let node = try NodePath("/unreadable")
@@ -47,7 +48,7 @@ enum SharedServer {
 
     private static let roots = Locked(0)
 
-    /// Runs `body` with a configuration whose root is an empty znode of its own.
+    /// Runs `body` with a configuration whose chroot is a new, empty znode.
     @discardableResult
     static func withRoot<R>(
         isolation: isolated (any Actor)? = #isolation,
@@ -62,11 +63,11 @@ enum SharedServer {
         _ = try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
             try await client.create(root)
         }
-        // On a busy machine a test may pause for seconds, and has to keep its leases.
+        // Use a long session timeout so that a test keeps its leases when a busy machine stalls it for seconds.
         return try await body(.quiet(server.connectString + root.string, sessionTimeout: .seconds(30)))
     }
 
-    /// Runs `body` with a client whose root is an empty znode of its own.
+    /// Runs `body` with a client whose chroot is a new, empty znode.
     @discardableResult
     static func withClient<R>(
         isolation: isolated (any Actor)? = #isolation,

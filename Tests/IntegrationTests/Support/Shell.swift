@@ -1,8 +1,8 @@
 import Subprocess
 
-/// Runs scripts that use the command.
+/// Runs shell scripts that invoke `zklock`.
 enum Shell {
-    /// Runs `script` to its end, with `ZKLOCK` and `ZKLOCK_SERVERS` in its environment.
+    /// Runs `script` to completion, with `ZKLOCK` and `ZKLOCK_SERVERS` in its environment.
     static func run(_ shell: String, _ script: String, _ zklock: Zklock) async throws -> Zklock.Ended {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(

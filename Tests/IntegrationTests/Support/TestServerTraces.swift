@@ -3,10 +3,10 @@ import Testing
 
 @testable import ZooKeeperTestKit
 
-/// What a server could leave behind on this machine.
+/// Finds files and processes that a test server has left behind.
 enum TestServerTraces {
-    /// Runs `body` with a directory for all temporary files, and checks that it is empty afterwards and that no process
-    /// has its path on the command line.
+    /// Runs `body` with a new `TMPDIR`, and then checks that the directory is empty and that no process has its path on
+    /// the command line.
     static func expectNone(
         sourceLocation: SourceLocation = #_sourceLocation,
         _ body: (_ environment: [String: String]) async throws -> Void
@@ -24,7 +24,7 @@ enum TestServerTraces {
         #expect(rmdir(parent) == 0, "\(parent) is not empty", sourceLocation: sourceLocation)
     }
 
-    /// The ids of all processes with this text in their command line.
+    /// Returns the IDs of all other processes whose command line contains `text`.
     static func processes(mentioning text: String) -> [Int32] {
         guard let directory = opendir("/proc") else { return [] }
         defer { closedir(directory) }
@@ -41,7 +41,7 @@ enum TestServerTraces {
         return found
     }
 
-    /// The process that a running server has recorded.
+    /// Returns the process ID from a running server's PID file.
     static func processIdentifier(of server: TestServer) throws -> Int32 {
         let line = try #require(content(of: server.directory + "/server.pid")?.trimmed)
         return try #require(Int32(line))

@@ -3,11 +3,12 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Calls that answer where others throw `noNode` and `nodeExists`, also when an answer of the servers is lost.
-@Suite(.light) struct NodeAnswerTests {
+/// The methods that return normally instead of throwing `noNode` or `nodeExists`, including their behaviour when a
+/// response is lost.
+@Suite(.light) struct ConditionalOperationTests {
     private let ensemble = MemoryEnsemble()
 
-    @Test func whatIsMissingIsNoError() async throws {
+    @Test func ifExistsMethodsDoNotThrowForMissingZnode() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             #expect(try await client.getIfExists(path) == nil)
@@ -22,7 +23,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsThereIsNotCreatedOnceMore() async throws {
+    @Test func createIfMissingLeavesExistingZnodeUnchanged() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a/b/c")
             #expect(try await client.createIfMissing(path, data: [1]))
@@ -34,7 +35,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func dataIsWrittenWhetherOrNotThereIsAZnode() async throws {
+    @Test func setOrCreateWritesMissingAndExistingZnodes() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/settings/colour")
             try await client.setOrCreate(path, data: [1])
@@ -46,14 +47,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Servers remove a container after its last child, and its data with it.
-    @Test func whatIsMadeForDataStays() async throws {
+    /// Parents must not be containers, because the servers delete a container and its data after its last child.
+    @Test func setOrCreateCreatesPersistentParents() async throws {
         let ensemble = MemoryEnsemble(containerCheckInterval: .milliseconds(1))
         try await ensemble.with { client in
             let (shop, colour) = (try NodePath("/settings/shop"), try NodePath("/settings/shop/colour"))
             try await client.setOrCreate(colour, data: [1])
             try await client.setOrCreate(shop, data: [2])
-            // When the container is gone, the others have been looked at, too.
+            // Once this container has been deleted, the server's container check has also visited the other znodes.
             let (container, child) = (try NodePath("/locks"), try NodePath("/locks/1"))
             try await client.ensureExists(child, mode: .container)
             for path in [colour, child] { try await client.delete(path) }
@@ -62,7 +63,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func noUpdateGetsLost() async throws {
+    @Test func concurrentUpdatesAreAllApplied() async throws {
         let path = try NodePath("/count")
         try await withThrowingTaskGroup { group in
             for _ in 0..<4 {
@@ -78,7 +79,7 @@ import ZooKeeperTestKit
         #expect(count == [100])
     }
 
-    @Test func whatAnUpdateThrowsComesThroughAndNothingIsWritten() async throws {
+    @Test func updateRethrowsClosureErrorWithoutWriting() async throws {
         struct Unreadable: Error {}
         try await ensemble.with { client in
             let path = try NodePath("/count")
@@ -87,9 +88,9 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Lost answers
+    // MARK: Lost responses
 
-    @Test func aDeletionWhoseAnswerIsLostHasSucceeded() async throws {
+    @Test func deleteIfExistsSucceedsAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             try await client.create(path)
@@ -99,8 +100,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Somebody takes the place at once: that znode is not the one that was to be deleted.
-    @Test func aDeletionWhoseAnswerIsLostLeavesTheNextZnodeAlone() async throws {
+    /// Another client recreates the znode immediately, so retrying the delete would remove the wrong znode.
+    @Test func deleteIfExistsKeepsRecreatedZnodeAfterLostResponse() async throws {
         try await ensemble.with { client in
             try await ensemble.with { other in
                 let path = try NodePath("/a")
@@ -122,19 +123,19 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsStillThereAfterALostAnswerIsToldAsUnknown() async throws {
+    @Test func deleteIfExistsReportsUnknownOutcomeIfZnodeRemains() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             try await client.create(path)
             try await client.create(path.appending("b"))
-            // The servers refuse, and nobody hears of it.
+            // The server rejects the delete, but the client never receives that response.
             try await ensemble.dropNextReply(of: client)
             let error = await #expect(throws: ZooKeeperError.self) { try await client.deleteIfExists(path) }
             #expect(error?.outcomeIsUnknown == true)
         }
     }
 
-    @Test func dataWhoseAnswerIsLostIsWrittenOnce() async throws {
+    @Test func setOrCreateWritesOnceAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             try await client.create(path)
@@ -146,8 +147,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Nobody can tell whose it is, so neither answer would be right.
-    @Test func aCreationWhoseAnswerIsLostIsUnknown() async throws {
+    /// The client cannot determine who created the znode, so it can return neither `true` nor `false`.
+    @Test func createIfMissingReportsUnknownOutcomeAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             try await ensemble.dropNextReply(of: client)
@@ -157,7 +158,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func parentsAreMadeThroughALostConnection() async throws {
+    @Test func ensureExistsSucceedsAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/a")
             try await ensemble.dropNextReply(of: client)
@@ -166,7 +167,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anUpdateWhoseAnswerIsLostIsNotMadeTwice() async throws {
+    @Test func updateIsNotAppliedTwiceAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/count")
             try await client.create(path, data: [1])
@@ -179,8 +180,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The version shows that nothing was written, so it is tried again, and then the refusal arrives.
-    @Test func anUpdateThatWasNotMadeIsTriedAgain() async throws {
+    /// The unchanged version shows that nothing was written, so the client retries and then receives the rejection.
+    @Test func unappliedUpdateIsRetriedAfterLostResponse() async throws {
         try await ensemble.with { client in
             let path = try NodePath("/count")
             try await client.create(path, data: [1], acl: [.readable])

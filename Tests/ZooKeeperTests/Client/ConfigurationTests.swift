@@ -2,9 +2,9 @@ import Testing
 
 @testable import ZooKeeper
 
-/// What a client may be set to.
+/// Validation of the client configuration.
 @Suite struct ConfigurationTests {
-    private func refusal(_ change: (inout ZooKeeperClient.Configuration) -> Void) -> ZooKeeperError? {
+    private func validationError(_ change: (inout ZooKeeperClient.Configuration) -> Void) -> ZooKeeperError? {
         var configuration = ZooKeeperClient.Configuration(servers: "h:2181")
         change(&configuration)
         do throws(ZooKeeperError) {
@@ -15,24 +15,26 @@ import Testing
         }
     }
 
-    @Test func aSessionLastsFromASecondToTenMinutes() {
-        for timeout in [Duration.seconds(1), .seconds(600)] { #expect(refusal { $0.sessionTimeout = timeout } == nil) }
+    @Test func sessionTimeoutMustBeBetweenOneSecondAndTenMinutes() {
+        for timeout in [Duration.seconds(1), .seconds(600)] {
+            #expect(validationError { $0.sessionTimeout = timeout } == nil)
+        }
         for timeout in [Duration.milliseconds(999), .milliseconds(600_001)] {
-            #expect(refusal { $0.sessionTimeout = timeout }?.code == .invalidTimeout)
+            #expect(validationError { $0.sessionTimeout = timeout }?.code == .invalidTimeout)
         }
     }
 
-    @Test(arguments: [0, 0.001, 0.05]) func aClockDriftIsTakenAsItIs(drift: Double) {
-        #expect(refusal { $0.clockDrift = drift } == nil)
+    @Test(arguments: [0, 0.001, 0.05]) func validClockDriftIsPassedToLeaseSettings(drift: Double) {
+        #expect(validationError { $0.clockDrift = drift } == nil)
         var configuration = ZooKeeperClient.Configuration(servers: "h:2181")
         configuration.clockDrift = drift
         #expect(configuration.leaseSettings.clock.drift == drift)
     }
 
-    /// A lease that is longer than the session would be worse than none.
-    @Test(arguments: [-0.001, 0.051, 1, .infinity, .nan]) func aClockDriftThatMakesNoSenseIsRefused(drift: Double) {
-        let error = refusal { $0.clockDrift = drift }
+    /// A lease that outlives its session would be worse than no lease at all.
+    @Test(arguments: [-0.001, 0.051, 1, .infinity, .nan]) func outOfRangeClockDriftIsRejected(drift: Double) {
+        let error = validationError { $0.clockDrift = drift }
         #expect(error?.code == .invalidTimeout)
-        #expect(error?.detail.contains("a clock drift of \(drift)") == true, "\(error as Any)")
+        #expect(error?.detail == "the clock drift must be between 0 and 0.05, but is \(drift)", "\(error as Any)")
     }
 }

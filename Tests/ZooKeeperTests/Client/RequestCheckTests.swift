@@ -22,24 +22,24 @@ import Testing
         .authenticate(Credential(scheme: "digest", data: [0])),
     ]
 
-    // By index: a test's arguments are written out, and these have millions of bytes.
-    @Test(arguments: good.indices) func accepted(index: Int) {
-        let flaw = Self.good[index].flaw
-        #expect(flaw == nil)
+    // The test takes an index because test arguments are printed, and these requests contain millions of bytes.
+    @Test(arguments: good.indices) func validRequestIsAccepted(index: Int) {
+        let error = Self.good[index].flaw
+        #expect(error == nil)
     }
 
-    /// Each path is sent with the client's root in front.
-    @Test func aTransactionIsMeasuredWithTheRoot() {
+    /// The client prefixes every path with its chroot.
+    @Test func transactionSizeIncludesChroot() {
         let request = Request.commit((0..<10_000).map { .check(NodePath(unchecked: "/\($0)"), version: nil) })
         #expect(request.flaw(prefixLength: 20) == nil)
         #expect(request.flaw(prefixLength: 40)?.code == .dataTooLarge)
     }
 
     static let bad: [(Request, ZooKeeperError.Code, String)] = [
-        (.create(path, data: megabyte + [0], mode: .persistent, acl: [.open]), .dataTooLarge, "1000001 bytes of data"),
-        (.create(path, data: [], mode: .persistent, acl: longList), .dataTooLarge, "access rights"),
+        (.create(path, data: megabyte + [0], mode: .persistent, acl: [.open]), .dataTooLarge, "data is 1000001 bytes"),
+        (.create(path, data: [], mode: .persistent, acl: longList), .dataTooLarge, "data and ACL"),
         (.create(path, data: [], mode: .persistent, acl: []), .invalidACL, "empty"),
-        (.create(path, data: [], mode: .persistentWithTTL(.zero), acl: [.open]), .invalidArgument, "from 1 ms"),
+        (.create(path, data: [], mode: .persistentWithTTL(.zero), acl: [.open]), .invalidArgument, "between 1 ms"),
         (
             .create(path, data: [], mode: .persistentWithTTL(.seconds(-1)), acl: [.open]), .invalidArgument,
             "-1.0 seconds"
@@ -48,18 +48,18 @@ import Testing
             .create(path, data: [], mode: .persistentWithTTL(.seconds(Int64.max) * 2), acl: [.open]), .invalidArgument,
             "time to live"
         ),
-        (.set(path, data: megabyte + [0], version: nil), .dataTooLarge, "at most 1000000"),
-        (.setACL(path, acl: longList, version: nil), .dataTooLarge, "access rights"),
+        (.set(path, data: megabyte + [0], version: nil), .dataTooLarge, "limit of 1000000"),
+        (.setACL(path, acl: longList, version: nil), .dataTooLarge, "data and ACL"),
         (.setACL(path, acl: [ACL(.all, scheme: "a\u{0}", id: "")], version: nil), .invalidACL, "NUL"),
         (.setACL(path, acl: [ACL(.all, scheme: "a", id: "\u{0}")], version: nil), .invalidACL, "NUL"),
         (.delete(.root, version: nil), .invalidArgument, "root"),
         (.commit([.delete(.root, version: nil)]), .invalidArgument, "root"),
-        (.commit([.set(path, data: megabyte, version: nil)]), .dataTooLarge, "the transaction has"),
-        (.commit([.create(path, data: [], mode: .persistent, acl: longList)]), .dataTooLarge, "access rights"),
+        (.commit([.set(path, data: megabyte, version: nil)]), .dataTooLarge, "the transaction is"),
+        (.commit([.create(path, data: [], mode: .persistent, acl: longList)]), .dataTooLarge, "data and ACL"),
         (
             .commit(
                 [ACL](repeating: .open, count: 16_000).map { .create(path, data: [], mode: .persistent, acl: [$0]) }),
-            .dataTooLarge, "the transaction has"
+            .dataTooLarge, "the transaction is"
         ),
         (.authenticate(Credential(scheme: "", data: [])), .invalidArgument, "scheme"),
         (.authenticate(Credential(scheme: "a\u{0}", data: [])), .invalidArgument, "NUL"),
@@ -68,16 +68,16 @@ import Testing
         ),
     ]
 
-    @Test(arguments: bad.indices) func refused(index: Int) throws {
+    @Test(arguments: bad.indices) func invalidRequestIsRejected(index: Int) throws {
         let (request, code, reason) = Self.bad[index]
-        let flaw = try #require(request.flaw)
-        #expect(flaw.code == code)
-        #expect(flaw.detail.contains(reason), "\(flaw.detail)")
-        #expect(!flaw.isRetriable)
-        #expect(!flaw.outcomeIsUnknown)
+        let error = try #require(request.flaw)
+        #expect(error.code == code)
+        #expect(error.detail.contains(reason), "\(error.detail)")
+        #expect(!error.isRetriable)
+        #expect(!error.outcomeIsUnknown)
     }
 
-    @Test func theOperationOfATransactionIsNamed() {
+    @Test func invalidTransactionReportsFailedOperation() {
         let request = Request.commit([.check(Self.path, version: nil), .delete(.root, version: nil)])
         #expect(request.flaw?.failedOperation == 1)
     }

@@ -8,7 +8,7 @@ import Testing
 
     private func at(_ milliseconds: Int64) -> ContinuousClock.Instant { start + .milliseconds(milliseconds) }
 
-    /// - Parameter readings: the number of the transaction, the servers' clock, this machine's.
+    /// - Parameter readings: The zxid, the server time and the local time of each reading, with times in milliseconds.
     private func readings(_ readings: (zxid: Int64, time: Int64, at: Int64)...) -> ServerClock.Readings {
         var result = ServerClock.Readings()
         for (zxid, time, instant) in readings { result.note(.init(zxid: zxid, time: time), sentAt: at(instant)) }
@@ -17,7 +17,7 @@ import Testing
 
     private func write(_ zxid: Int64, _ time: Int64) -> ServerClock.Moment { .init(zxid: zxid, time: time) }
 
-    @Test func whatIsOlderThanAReadingAgesByThisMachinesClock() {
+    @Test func writeBeforeReadingAgesByLocalClock() {
         let clock = readings((zxid: 10, time: 50_000, at: 0))
         #expect(clock.hasPassed(.seconds(5), since: write(9, 48_000), at: at(2999)) == false)
         #expect(clock.hasPassed(.seconds(5), since: write(9, 48_000), at: at(3000)) == true)
@@ -25,15 +25,15 @@ import Testing
         #expect(clock.hasPassed(.seconds(5), since: write(10, 50_000), at: at(5000)) == true)
     }
 
-    @Test func whatIsYoungerThanAReadingIsAskedForWhenItMayBeOver() {
+    @Test func writeAfterReadingNeedsNewReadingOnceItMayHaveExpired() {
         #expect(ServerClock.Readings().hasPassed(.seconds(5), since: write(9, 48_000), at: start) == nil)
         let clock = readings((zxid: 10, time: 50_000, at: 0))
-        // Whatever the clock was then.
+        // The write is newer than the reading, so its timestamp does not matter.
         #expect(clock.hasPassed(.seconds(5), since: write(11, Self.hour), at: at(4999)) == false)
         #expect(clock.hasPassed(.seconds(5), since: write(11, 50_500), at: at(5000)) == nil)
     }
 
-    @Test(arguments: [hour, -hour]) func aClockThatIsSetChangesNothingForWhatWasKnown(_ change: Int64) {
+    @Test(arguments: [hour, -hour]) func clockAdjustmentDoesNotChangeAgeOfKnownWrites(_ change: Int64) {
         let clock = readings((zxid: 10, time: 50_000, at: 0), (zxid: 20, time: 51_000 + change, at: 1000))
         #expect(clock.hasPassed(.seconds(5), since: write(10, 50_000), at: at(4999)) == false)
         #expect(clock.hasPassed(.seconds(5), since: write(10, 50_000), at: at(5000)) == true)
@@ -41,18 +41,18 @@ import Testing
         #expect(clock.hasPassed(.seconds(5), since: write(15, 50_500 + change), at: at(5500)) == true)
     }
 
-    @Test func whatIsOfTheFutureIsOverWhenTheServersHaveBeenAskedAgain() {
+    @Test func futureTimestampCountsAsExpiredAfterFreshReading() {
         var clock = readings((zxid: 10, time: 50_000, at: 0))
         let future = write(9, 50_000 + Self.hour)
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(10)) == true)
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(2000)) == nil)
         clock.note(write(20, 52_000), sentAt: at(2000))
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(2010)) == true)
-        // Another leader's clock may be a little behind.
+        // A new leader's clock may be slightly behind.
         #expect(clock.hasPassed(.seconds(5), since: write(20, 52_900), at: at(2010)) == false)
     }
 
-    @Test func serversThatBeginAnewAreBelieved() {
+    @Test func zxidRestartResetsReadings() {
         var clock = readings((zxid: 1000, time: 50_000, at: 0))
         let result = write(7, 90_000)
         #expect(clock.hasPassed(.seconds(5), since: result, at: at(41_000)) == nil)
@@ -61,7 +61,7 @@ import Testing
         #expect(clock.hasPassed(.seconds(5), since: result, at: at(45_000)) == true)
     }
 
-    @Test func onlySoManySettingsAreKept() {
+    @Test func atMostEightReadingsAreKept() {
         var clock = ServerClock.Readings()
         for number in 0..<100 as Range<Int64> {
             clock.note(write(number, number % 2 * Self.hour + number), sentAt: at(number))
@@ -69,7 +69,7 @@ import Testing
         #expect(clock.count == 8)
     }
 
-    @Test func aSecretIsKeptForFewPaths() throws {
+    @Test func deniedPathCacheIsBounded() throws {
         let clock = ServerClock()
         for number in 0..<1000 { clock.keepSecret(below: try NodePath("/\(number)")) }
         #expect(clock.isSecret(below: try NodePath("/999")))

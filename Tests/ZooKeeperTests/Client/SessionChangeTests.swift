@@ -4,9 +4,9 @@ import Testing
 
 @testable import ZooKeeper
 
-/// What happens at the very moment when a session ends or comes back.
+/// Races at the moment when a session ends or reconnects.
 @Suite(.light) struct SessionChangeTests {
-    /// Connects at once, and passes each request to a closure on the caller's thread.
+    /// Connects immediately, and passes each request to a closure on the caller's thread.
     private final class Peer: Transport {
         private let session = Locked<Session?>(nil)
         private let receive: @Sendable (Session, Request, RequestID) -> Refusal?
@@ -27,7 +27,7 @@ import Testing
         func close() { session.withLock { $0 = nil } }
     }
 
-    @Test func aCredentialThatIsAcceptedAsItsSessionExpiresReachesTheNext() async throws {
+    @Test func credentialAcceptedDuringExpiryIsSentInNextSession() async throws {
         let (sessions, presentedIn, isReplaced) = (Counter(), Recorder<Int>(), Latch())
         let client = try await ZooKeeperClient.connect(.brief("peer:2181")) {
             let number = sessions.add()
@@ -37,7 +37,7 @@ import Testing
                 guard case .authenticate = request else { return nil }
                 presentedIn.append(number)
                 guard number == 1 else { return nil }
-                // The caller goes on only when the next session is open.
+                // Block the caller until the next session is open.
                 session.linkChanged(.expired)
                 isReplaced.wait(atMost: .seconds(60))
                 return nil
@@ -48,20 +48,22 @@ import Testing
         await client.close()
     }
 
-    /// The session does not count as connected until its parked requests are handed over, which fails here.
-    @Test func aSessionThatAServerHasJustAcceptedIsNotGivenUp() async throws {
+    /// A session does not count as connected until its parked requests have been submitted, and this test makes that
+    /// submission fail.
+    @Test func sessionJustAcceptedByServerIsNotAbandoned() async throws {
         let (sessions, old, link) = (Counter(), Promise<Session>(), Promise<Session.Link>())
         let timeout = Duration.seconds(1)
         let client = try await ZooKeeperClient.connect(.quiet("peer:2181", sessionTimeout: timeout)) {
-            let isScout = sessions.add() == 2
+            let isProbe = sessions.add() == 2
             return Peer { session, request, id in
                 if case .sync = request { return Refusal(code: .connectionLost, mayBeExecuted: false) }
-                guard isScout, let old = old.current, old.core.withLock({ $0.parked.isEmpty }) else {
+                guard isProbe, let old = old.current, old.core.withLock({ $0.parked.isEmpty }) else {
                     session.complete(id, .success(.done))
                     return nil
                 }
                 old.submit(.sync(.root), deadline: .now + Session.testTimeout) { _ in }
-                // The timer thread also compares the two sessions, so the order is the same on a busy machine.
+                // The keeper compares the two sessions on the timer thread, so using the same thread keeps the order
+                // deterministic on a busy machine.
                 TimerThread.shared.schedule(at: .now) {
                     session.complete(id, .success(.done))
                     old.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
@@ -74,7 +76,7 @@ import Testing
         old.resolve(session)
         session.linkChanged(.disconnected)
         #expect(await link.value() == .suspended)
-        // The session is still given up if no server accepts it after that.
+        // The client still abandons the session if no server accepts it afterwards.
         _ = await first(of: states) { $0 == .expired }
         await client.close()
     }

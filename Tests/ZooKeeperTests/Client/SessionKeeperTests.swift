@@ -5,10 +5,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Whoever gives a session up ends it at the server, or its znodes stay in everybody's way for a whole timeout.
+/// A client that abandons a session must close it on the server. Otherwise its ephemeral znodes block other clients for
+/// a full session timeout.
 @Suite(.light) struct SessionKeeperTests {
-    /// What was asked in such a connection may have been executed.
-    @Test func aSessionIsKeptHoweverOftenItsConnectionBreaksBeforeAnAnswer() async throws {
+    /// The session must be kept because requests sent over the lost connections may have been executed.
+    @Test func sessionSurvivesRepeatedDisconnectsBeforeFirstResponse() async throws {
         let (made, opened) = (Counter(), Promise<ScriptedTransport>())
         let connecting = Task {
             try await ZooKeeperClient.connect(.quiet("peer:2181")) {
@@ -23,8 +24,8 @@ import ZooKeeperTestKit
         }
         #expect(transport.session?.link == .suspended)
         transport.connect()
-        transport.answer()
-        // Nobody answers in any other session.
+        transport.respond()
+        // A replacement session would never receive a response, so cancel instead of hanging.
         if transport.session?.link != .connected { connecting.cancel() }
         let client = try await connecting.value
         #expect(client.sessionID == ScriptedTransport.sessionID)
@@ -32,12 +33,12 @@ import ZooKeeperTestKit
         await client.close()
     }
 
-    @Test func aClientThatIsClosedWhileItsConnectionComesBackTellsTheServer() async throws {
+    @Test func closeDuringReconnectNotifiesServer() async throws {
         let opened = Promise<ScriptedTransport>()
         let connecting = Task { try await ZooKeeperClient.connect(.quiet("peer:2181")) { ScriptedTransport(opened) } }
         let transport = await opened.value()
         transport.connect()
-        transport.answer()
+        transport.respond()
         let client = try await connecting.value
         transport.breakConnection()
         let start = ContinuousClock.now
@@ -47,21 +48,21 @@ import ZooKeeperTestKit
         let outage = ContinuousClock.now - start
         await closing.value
         if outage < .seconds(1) {
-            #expect(transport.wasConnectedAtTheEnd == true)
+            #expect(transport.wasConnectedAtClose == true)
         } else {
-            print("the connection came back \(outage) after the close, for which nobody waits")
-            #expect(transport.wasConnectedAtTheEnd != nil)
+            print("reconnected \(outage) after close(), which is longer than close() waits")
+            #expect(transport.wasConnectedAtClose != nil)
         }
     }
 
-    /// The C client keeps each credential that it is given, and sends all of them at every reconnect.
-    @Test func aCredentialThatWasAcceptedIsNotSentAgain() async throws {
+    /// The C client stores every credential that it is given and resends all of them on each reconnect.
+    @Test func acceptedCredentialIsNotSentAgain() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let credential = Credential.digest(user: "shop", password: "secret")
             try await client.authenticate(credential)
             try await ensemble.disconnect(client)
-            // A request would wait for the connection.
+            // This call would block until the client reconnects if it sent a request.
             try await within(.seconds(5)) { try await client.authenticate(credential) }
             try await ensemble.reconnect(client)
             await client.close()
@@ -70,14 +71,15 @@ import ZooKeeperTestKit
     }
 }
 
-/// Servers that are behind what a session has seen hang up on it, for ever, and serve everybody else.
+/// A server that is behind a session's last seen zxid rejects that session indefinitely, while it serves other sessions
+/// normally.
 @Suite(.light) struct RefusedSessionTests {
     /// - Parameters:
-    ///   - refusals: How many of the other sessions are refused in their turn, after an answer.
-    ///   - onAnswer: What to do with the refused session's transport each time that another session has got an answer.
-    private static func withRefused(
-        refusals: Int = 0,
-        onAnswer: @escaping @Sendable (ScriptedTransport) -> Void = { _ in },
+    ///   - rejections: The number of later sessions that are also rejected after their first response.
+    ///   - onResponse: Called with the rejected session's transport whenever another session receives a response.
+    private static func withRejectedSession(
+        rejections: Int = 0,
+        onResponse: @escaping @Sendable (ScriptedTransport) -> Void = { _ in },
         _ body: (ZooKeeperClient, ScriptedTransport, Counter) async throws -> Void
     ) async throws {
         let (others, opened) = (Counter(), Promise<ScriptedTransport>())
@@ -86,27 +88,27 @@ import ZooKeeperTestKit
                 guard opened.current != nil else { return ScriptedTransport(opened, timeout: .seconds(1)) }
                 others.add()
                 let number = others.value
-                return ServingTransport(number: Int64(number), hangsUp: number <= refusals) {
-                    opened.current.map(onAnswer)
+                return ServingTransport(number: Int64(number), disconnects: number <= rejections) {
+                    opened.current.map(onResponse)
                 }
             }
         }
         let transport = await opened.value()
         transport.connect()
-        transport.answer()
+        transport.respond()
         let client = try await connecting.value
         try await body(client, transport, others)
         await client.close()
     }
 
-    @Test func aRefusedSessionIsFollowedByTheNext() async throws {
-        try await Self.withRefused { client, transport, others in
+    @Test func rejectedSessionIsReplaced() async throws {
+        try await Self.withRejectedSession { client, transport, others in
             let states = client.states
             let start = ContinuousClock.now
             transport.breakConnection()
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }
-            // It is looked for, compared, and replaced.
+            // The client needs time to start a probe session, compare the two sessions and replace the old one.
             #expect(ContinuousClock.now - start >= .milliseconds(1500))
             #expect(others.value == 2)
             #expect(client.sessionID == 1002)
@@ -115,9 +117,10 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A server that came back empty is stopped once more, and restored from a copy that is older still.
-    @Test func whoeverFindsOutMayBeRefusedInItsTurn() async throws {
-        try await Self.withRefused(refusals: 2) { client, transport, others in
+    /// Models a server that restarts without its data, is stopped again, and is then restored from an even older
+    /// backup.
+    @Test func clientRecoversWhenProbeSessionsAreAlsoRejected() async throws {
+        try await Self.withRejectedSession(rejections: 2) { client, transport, others in
             let states = client.states
             transport.breakConnection()
             _ = await first(of: states) { $0 == .expired }
@@ -126,32 +129,33 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aSessionThatIsTakenBackIsKept() async throws {
-        // Another one is served by then.
-        let takeBack: @Sendable (ScriptedTransport) -> Void = { $0.connect() }
-        try await Self.withRefused(onAnswer: takeBack) { client, transport, others in
+    @Test func sessionThatReconnectsDuringProbeIsKept() async throws {
+        // The server accepts the original session again after it has responded to the probe session.
+        let reconnect: @Sendable (ScriptedTransport) -> Void = { $0.connect() }
+        try await Self.withRejectedSession(onResponse: reconnect) { client, transport, others in
             let states = client.states
             transport.breakConnection()
             _ = await first(of: states) { $0 == .suspended }
             _ = await first(of: states) { $0 == .connected }
-            let isLater = Promise<Void>()
-            TimerThread.shared.schedule(at: .now + .seconds(2)) { isLater.resolve(()) }
-            await isLater.value()
+            let hasWaited = Promise<Void>()
+            TimerThread.shared.schedule(at: .now + .seconds(2)) { hasWaited.resolve(()) }
+            await hasWaited.value()
             #expect(client.sessionID == ScriptedTransport.sessionID)
             #expect(others.value == 1)
         }
     }
 }
 
-/// Connects at once, and answers everything; or hangs up after the first answer, and is not heard of again.
+/// Connects immediately and responds to every request. If `disconnects` is set, it disconnects permanently after the
+/// first response.
 private final class ServingTransport: Transport {
     private let number: Int64
-    private let hangsUp: Bool
-    private let onAnswer: @Sendable () -> Void
+    private let disconnects: Bool
+    private let onResponse: @Sendable () -> Void
     private let session = Locked<Session?>(nil)
 
-    init(number: Int64, hangsUp: Bool, onAnswer: @escaping @Sendable () -> Void) {
-        (self.number, self.hangsUp, self.onAnswer) = (number, hangsUp, onAnswer)
+    init(number: Int64, disconnects: Bool, onResponse: @escaping @Sendable () -> Void) {
+        (self.number, self.disconnects, self.onResponse) = (number, disconnects, onResponse)
     }
 
     var hasNoConnection: Bool { false }
@@ -165,10 +169,10 @@ private final class ServingTransport: Transport {
 
     func submit(_ request: Request, _ id: RequestID) -> Refusal? {
         let session = session.withLock(\.self)
-        DetachedThread.start("serving") { [onAnswer, hangsUp] in
+        DetachedThread.start("serving") { [onResponse, disconnects] in
             session?.complete(id, .success(.stat(Stat())))
-            onAnswer()
-            if hangsUp { session?.linkChanged(.disconnected) }
+            onResponse()
+            if disconnects { session?.linkChanged(.disconnected) }
         }
         return nil
     }
@@ -176,7 +180,7 @@ private final class ServingTransport: Transport {
     func close() { session.withLock { $0 = nil } }
 }
 
-/// Leaves connections and answers to the test.
+/// A transport whose connections and responses are controlled by the test.
 private final class ScriptedTransport: Transport {
     static let sessionID: Int64 = 7
 
@@ -184,21 +188,21 @@ private final class ScriptedTransport: Transport {
         var session: Session?
         var requests: [RequestID] = []
         var isConnected = false
-        var wasConnectedAtTheEnd: Bool?
+        var wasConnectedAtClose: Bool?
     }
 
     private let state = Locked(State())
     private let opened: Promise<ScriptedTransport>
     private let timeout: Duration
 
-    /// - Parameter opened: resolved with the first that is.
+    /// - Parameter opened: Resolved with the first transport that is opened.
     init(_ opened: Promise<ScriptedTransport>, timeout: Duration = .seconds(10)) {
         (self.opened, self.timeout) = (opened, timeout)
     }
 
     var session: Session? { state.withLock(\.session) }
-    /// `nil` before the end.
-    var wasConnectedAtTheEnd: Bool? { state.withLock(\.wasConnectedAtTheEnd) }
+    /// Whether the transport was connected when it was closed, or `nil` if it is still open.
+    var wasConnectedAtClose: Bool? { state.withLock(\.wasConnectedAtClose) }
     var hasNoConnection: Bool { false }
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
@@ -212,7 +216,7 @@ private final class ScriptedTransport: Transport {
     }
 
     func close() {
-        state.withLock { $0.wasConnectedAtTheEnd = $0.isConnected }
+        state.withLock { $0.wasConnectedAtClose = $0.isConnected }
     }
 
     func connect() {
@@ -226,7 +230,7 @@ private final class ScriptedTransport: Transport {
         finish(.failure(Refusal(code: .connectionLost, mayBeExecuted: true)))
     }
 
-    func answer() { finish(.success(.stat(Stat()))) }
+    func respond() { finish(.success(.stat(Stat()))) }
 
     private func finish(_ result: Result<Reply, Refusal>) {
         let (session, requests) = state.withLock { state in

@@ -9,17 +9,17 @@ import ZooKeeperTestKit
         ("a:1,b:2,c:3/app/x", "a:1,b:2,c:3/app/x"),
         ("[::1]:2181", "[::1]:2181"),
         ("127.0.0.1:2181/", "127.0.0.1:2181"),
-        // Empty items and spaces are dropped; a server that is named twice counts once.
+        // Empty items and spaces are dropped, and duplicate servers are removed.
         ("a:1,,b:2,", "a:1,b:2"),
         (" a:1 , b:2", "a:1,b:2"),
         ("a:1,a:1", "a:1"),
     ])
-    func accepted(text: String, meaning: String) throws {
-        #expect(try ConnectString(text).description == meaning)
+    func validStringIsNormalized(text: String, normalized: String) throws {
+        #expect(try ConnectString(text).description == normalized)
     }
 
     @Test(arguments: [
-        ("", "it is empty"),
+        ("", "connect string is empty"),
         (",", "no hosts"),
         ("/", "no hosts"),
         ("/app", "no hosts"),
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
         ("h:2181//a", "bad chroot"),
         ("h:2181/a/../b", "bad chroot"),
     ])
-    func refused(text: String, reason: String) {
+    func invalidStringIsRejected(text: String, reason: String) {
         let error = #expect(throws: ZooKeeperError.self) { try ConnectString(text) }
         #expect(error?.code == .invalidConnectString)
         #expect(error?.detail.contains(reason) == true, "\(error?.detail ?? "")")
@@ -56,24 +56,24 @@ import ZooKeeperTestKit
     @Test(arguments: [
         "shop:secret@zk1:2181", "zk://shop:secret@zk1:2181", "zk1:2181,shop:secret@zk2", "shop:secret,1@zk1:2181",
     ])
-    func aPasswordIsNotRepeated(text: String) {
+    func errorOmitsPassword(text: String) {
         let error = #expect(throws: ZooKeeperError.self) { try ConnectString(text) }
         #expect(error?.detail.contains("as credentials") == true)
         #expect(error.map { "\($0)" }?.contains("secret") == false)
     }
 
-    @Test func whateverIsThrownAtItIsAnswered() async {
+    @Test func randomInputIsRejectedOrRoundTrips() async {
         var generator = SeededGenerator(seed: 7)
         let pieces = ["a", ":", "2181", ",", "/", "[", "]", "::1", " ", ";", "é", "\u{0}", "..", "://", "99999", "-"]
         var accepted = 0
         for attempt in 0..<50_000 {
-            // Others need the thread, too.
+            // Yield so that other tests can use this thread.
             if attempt.isMultiple(of: 1000) { await Task.yield() }
             let count = Int.random(in: 0...9, using: &generator)
             let text = (0..<count).map { _ in pieces.randomElement(using: &generator) ?? "" }.joined()
             guard let parsed = try? ConnectString(text) else { continue }
             accepted += 1
-            // What was understood means the same when it is written out.
+            // A parsed value must round-trip through its description.
             #expect((try? ConnectString(parsed.description)) == parsed, "\(text)")
         }
         #expect(accepted > 0)

@@ -2,10 +2,11 @@ import Testing
 
 @testable import ZooKeeper
 
-/// The ids of ZooKeeper's own `DigestAuthenticationProvider.generateDigest`, and what is taken for one.
+/// Digest IDs must match those from ZooKeeper's `DigestAuthenticationProvider.generateDigest`, and malformed IDs must
+/// be rejected.
 @Suite struct DigestTests {
     @Test(arguments: [
-        // https://zookeeper.apache.org/doc/current/zookeeperAdmin.html, of the super user.
+        // The superuser example from https://zookeeper.apache.org/doc/current/zookeeperAdmin.html.
         ("super", "test", "super:D/InIHSb7yEEbrWz8b9l71RjZJU="),
         ("a", "b", "a:3OptnM09ILoVSfbZtd3mB0IViII="),
     ])
@@ -13,7 +14,7 @@ import Testing
         #expect(ACL.digest(user: user, password: password) == ACL(.all, scheme: "digest", id: id))
     }
 
-    /// FIPS 180-4's examples, and the lengths around the end of a block.
+    /// The examples from FIPS 180-4, and message lengths near a block boundary.
     @Test func knownHashes() {
         func hash(_ text: String) -> String {
             Digest.sha1(Array(text.utf8)).map { $0 < 16 ? "0" + String($0, radix: 16) : String($0, radix: 16) }.joined()
@@ -26,24 +27,24 @@ import Testing
         #expect(hash(String(repeating: "a", count: 1000)) == "291e9a6c66994949b57ba5e650361e98fc36b1ba")
     }
 
-    @Test func theNameEndsAtTheFirstColonAsInTheServers() {
+    @Test func userNameEndsAtFirstColon() {
         #expect(ACL.digest(.read, user: "shop", password: "a:b").id.hasPrefix("shop:"))
         #expect(ACL.digest(.read, user: "shop", password: "a:b").flaw == nil)
     }
 
     @Test(arguments: [
         "shop:secret", "shop", "", ":", "shop:", ":3OptnM09ILoVSfbZtd3mB0IViII=", "a:b:3OptnM09ILoVSfbZtd3mB0IViII=",
-        // In hexadecimal digits, and one character short.
+        // A hexadecimal hash, and hashes that are one character too short.
         "a:a9993e364706816aba3e25717850c26c9cd0d89d", "a:3OptnM09ILoVSfbZtd3mB0IViI=", "a:3OptnM09ILoVSfbZtd3mB0IViI==",
         "a:3OptnM09ILoVSfbZt=3mB0IViII=", "a:3OptnM09ILoVSfbZt 3mB0IViII=",
     ])
-    func whatIsNoDigestIsRefusedWithoutBeingRepeated(id: String) throws {
-        let flaw = try #require(ACL(.all, scheme: "digest", id: id).flaw)
-        #expect(flaw.contains("ACL.digest(user:password:)"))
-        #expect(!flaw.contains("secret"))
+    func malformedDigestIsRejectedWithoutRevealingID(id: String) throws {
+        let message = try #require(ACL(.all, scheme: "digest", id: id).flaw)
+        #expect(message.contains("ACL.digest(user:password:)"))
+        #expect(!message.contains("secret"))
     }
 
-    /// Servers may be set to another hash.
+    /// Servers can be configured to use another hash algorithm.
     @Test func longerHashesAreAccepted() {
         let sha256 = "a:" + String(repeating: "A", count: 43) + "="
         let sha512 = "a:" + String(repeating: "A", count: 86) + "=="

@@ -5,14 +5,14 @@ import ZooKeeperTestKit
 
 @Suite struct NodePathTests {
     @Test(arguments: ["/", "/a", "/a/b-c/d.e", "/ü", "/a b", "/100%?", "/...", "/.a", "/zookeeperish", "/日本"])
-    func accepted(text: String) throws {
+    func validPathIsAccepted(text: String) throws {
         #expect(try NodePath(text).string == text)
     }
 
     @Test(arguments: [
         ("", "empty"),
-        ("a", "begins with '/'"),
-        ("/a/", "does not end with '/'"),
+        ("a", "must begin with '/'"),
+        ("/a/", "must not end with '/'"),
         ("//", "empty component at byte 1"),
         ("//a", "empty component at byte 1"),
         ("/a//b", "empty component at byte 3"),
@@ -30,15 +30,15 @@ import ZooKeeperTestKit
         ("/zookeeper", "reserved"),
         ("/zookeeper/quota", "reserved"),
         ("/zookeeper/\u{301}", "reserved"),
-        ("/" + String(repeating: "a", count: 5000), "at most 4096"),
+        ("/" + String(repeating: "a", count: 5000), "limit of 4096"),
     ])
-    func refused(text: String, reason: String) {
+    func invalidPathIsRejected(text: String, reason: String) {
         let error = #expect(throws: ZooKeeperError.self) { try NodePath(text) }
         #expect(error?.code == .invalidPath)
         #expect(error?.detail.contains(reason) == true, "\(error?.detail ?? "")")
     }
 
-    @Test func familyOfPaths() throws {
+    @Test func nameParentAndAppendingReturnRelatedPaths() throws {
         let path = try NodePath("/a/b")
         #expect(path.name == "b")
         #expect(path.parent?.string == "/a")
@@ -60,11 +60,11 @@ import ZooKeeperTestKit
         #expect(Set([composed, decomposed]).count == 2)
     }
 
-    @Test func whateverIsThrownAtItIsAnswered() async {
+    @Test func randomInputIsRejectedOrYieldsValidPath() async {
         var generator = SeededGenerator(seed: 11)
         let pieces = ["a", "/", ".", "..", "é", "\u{0}", "🎯", "zookeeper", " ", "\u{e001}", "\u{301}"]
         for attempt in 0..<50_000 {
-            // Others need the thread, too.
+            // Yield so that other tests can use this thread.
             if attempt.isMultiple(of: 1000) { await Task.yield() }
             let count = Int.random(in: 0...8, using: &generator)
             let text = (0..<count).map { _ in pieces.randomElement(using: &generator) ?? "" }.joined()
