@@ -4,46 +4,48 @@ import Glibc
 import Locking
 import ZooKeeper
 
-/// Threads of their own for what computes for long.
+/// Runs long computations on dedicated threads.
 ///
-/// The pool that tasks run on has a thread for each core. Whoever computes there makes everybody else late, such as the tests of other
-/// targets that run at the same time and watch a clock.
+/// Swift's cooperative thread pool has one thread per core. A long computation on that pool would delay all other
+/// tasks, including timing-sensitive tests of other targets that run at the same time.
 enum Background {
-    /// In a debug build this is one test among many; in a release build it is alone.
+    /// One thread in a debug build, where other tests run concurrently. One per core in a release build, where the
+    /// simulation runs alone.
     static let threads = Budget.isFull ? ProcessInfo.processInfo.activeProcessorCount : 1
 
-    /// Computes on a thread that gives way to all others.
+    /// Runs `work` on a new low-priority thread.
     static func run<Result: Sendable>(_ work: @escaping @Sendable () -> Result) async -> Result {
         await withCheckedContinuation { continuation in
             DetachedThread.start("simulation") {
-                // On Linux that of this thread, and of those that it starts.
+                // On Linux, this sets the priority of the current thread and of the threads that it starts.
                 setpriority(Int32(PRIO_PROCESS.rawValue), 0, 10)
                 continuation.resume(returning: work())
             }
         }
     }
 
-    /// Computes all parts at the same time, each on a thread, and returns the results in the order of the parts. Blocks: for use inside
-    /// ``run(_:)``.
+    /// Processes each part concurrently on its own thread and returns the results in the order of `parts`. This method
+    /// blocks, so call it only inside ``run(_:)``.
     static func map<Part: Sendable, Result: Sendable>(
         _ parts: [Part], _ work: @escaping @Sendable (Part) -> Result
     ) -> [Result] {
         guard parts.count > 1 else { return parts.map(work) }
-        let desk = Desk<Part, Result>(parts)
+        let store = WorkStore<Part, Result>(parts)
         let group = DispatchGroup()
         for index in parts.indices {
             group.enter()
             DetachedThread.start("simulation") {
-                desk.work(at: index, work)
+                store.work(at: index, work)
                 group.leave()
             }
         }
         group.wait()
-        return desk.results
+        return store.results
     }
 
-    /// Where parts are taken from, so that nobody holds them when they are done, and results are put.
-    private final class Desk<Part: Sendable, Result: Sendable>: Sendable {
+    /// Stores the inputs and results. Each input is removed when work on it starts, so that it can be freed as soon as
+    /// that work is done.
+    private final class WorkStore<Part: Sendable, Result: Sendable>: Sendable {
         private let parts: Locked<[Part?]>
         private let done: Locked<[Int: Result]>
 

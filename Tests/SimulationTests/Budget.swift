@@ -1,7 +1,7 @@
 import FoundationEssentials
 
-/// How much is run: little in a debug build, where it is one test among many, and all of it in a release build. The environment asks for
-/// more; see CONTRIBUTING.
+/// Determines how much simulation to run: a small sample in a debug build, where it is one test among many, and the
+/// full set in a release build. Environment variables can request more; see CONTRIBUTING.md.
 enum Budget {
     #if DEBUG
     static let isFull = false
@@ -14,11 +14,11 @@ enum Budget {
         return value?.isEmpty == false ? value : nil
     }
 
-    /// `SIMULATION_SEED`: one schedule, told in full.
+    /// `SIMULATION_SEED`: runs a single schedule and prints its full trace.
     static var seed: UInt64? { variable("SIMULATION_SEED").flatMap { UInt64($0) } }
-    /// `SIMULATION_PROFILE`: of that kind only.
+    /// `SIMULATION_PROFILE`: runs only this profile.
     static var profile: Profile? { variable("SIMULATION_PROFILE").flatMap { Profile(rawValue: $0) } }
-    /// `SIMULATION_MUTATION`: that one only.
+    /// `SIMULATION_MUTATION`: runs only this mutation.
     static var mutation: Mutation? { variable("SIMULATION_MUTATION").flatMap { Mutation(rawValue: $0) } }
     /// `SIMULATION_SEEDS=from..<to`
     static var seeds: Range<UInt64>? {
@@ -27,6 +27,6 @@ enum Budget {
         else { return nil }
         return bounds[0]..<bounds[1]
     }
-    /// `SIMULATION_MINUTES`: how long the schedules of a seed range may take, all kinds together.
+    /// `SIMULATION_MINUTES`: the time limit for running a seed range, shared by all profiles.
     static var minutes: Int? { variable("SIMULATION_MINUTES").flatMap { Int($0) } }
 }

@@ -4,17 +4,17 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 extension SimulationTests {
-    /// Every state that small worlds can come to.
+    /// Explores every reachable state of small configurations.
     @Suite(.serialized) struct ExhaustiveTests {
         struct Case: Sendable, CustomTestStringConvertible {
             var title: String
             var bounds: SmallWorld.Bounds
-            /// Few enough for a debug build.
+            /// Whether the state space is small enough to explore in a debug build.
             var isSmall = false
             var testDescription: String { title }
         }
 
-        /// Whoever was alone once counts on it.
+        /// Makes a client use the uncontended fast path after a single uncontended acquisition.
         static let eager: Vacancy.Rules = {
             var rules = Vacancy.Rules()
             rules.patience = 0
@@ -35,7 +35,7 @@ extension SimulationTests {
                 title: "2 clients, no parent, 1 removal of the path",
                 bounds: .init(clients: [0, 1], breaks: 0, givingUp: 1, reapings: 1, lag: 3, hasParent: false)),
             Case(
-                title: "2 clients, 1 node deleted by hand, 1 lost connection",
+                title: "2 clients, 1 node deleted externally, 1 lost connection",
                 bounds: .init(clients: [0, 1], breaks: 1, givingUp: 0, deletions: 1, lag: 2)),
             Case(
                 title: "2 contenders of one session, 1 lost connection, 1 session expires, 1 gives up",
@@ -44,32 +44,32 @@ extension SimulationTests {
                 title: "2 contenders of one session and 1 of another",
                 bounds: .init(clients: [0, 0, 1], breaks: 0, givingUp: 1, lag: 2)),
             Case(
-                title: "3 contenders of one session, 1 lost connection, 1 node deleted by hand",
+                title: "3 contenders of one session, 1 lost connection, 1 node deleted externally",
                 bounds: .init(clients: [0, 0, 0], breaks: 1, givingUp: 0, deletions: 1, lag: 1)),
             Case(
                 title: "3 contenders of one session, 1 lost connection, 1 gives up",
                 bounds: .init(clients: [0, 0, 0], breaks: 1, givingUp: 1, lag: 1)),
             Case(
-                title: "a writer that becomes a reader, and a writer; 1 lost connection",
+                title: "a writer that downgrades, and a writer; 1 lost connection",
                 bounds: .init(
                     clients: [0, 1], breaks: 1, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1)),
             Case(
-                title: "a writer that becomes a reader, and a writer",
+                title: "a writer that downgrades, and a writer",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1),
                 isSmall: true),
             Case(
-                title: "a writer that becomes a reader, and a writer of the same session",
+                title: "a writer that downgrades, and a writer of the same session",
                 bounds: .init(
                     clients: [0, 0], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1),
                 isSmall: true),
             Case(
-                title: "a writer that becomes a reader, and a reader; 1 session expires",
+                title: "a writer that downgrades, and a reader; 1 session expires",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, expiries: 1, givingUp: 0, lag: 2, policies: [.write, .read],
                     downgrades: 1)),
             Case(
-                title: "2 writers, of whom 1 may become a reader, and 1 reader",
+                title: "2 writers, of which 1 may downgrade, and 1 reader",
                 bounds: .init(
                     clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1, policies: [.write, .write, .read],
                     downgrades: 1)),
@@ -79,69 +79,69 @@ extension SimulationTests {
                     clients: [0, 1], breaks: 1, givingUp: 1, lag: 2,
                     policies: [.permits(1, of: 1), .permits(1, of: 1)])),
             Case(
-                title: "a semaphore of 2, 3 clients of which 1 wants both",
+                title: "a semaphore of 2, 3 clients of which 1 requests both permits",
                 bounds: .init(
                     clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 2,
                     policies: [.permits(2, of: 2), .permits(1, of: 2), .permits(1, of: 2)])),
             Case(
-                title: "2 clients, of which 1 has just been alone, 1 lost connection, 1 removal of the path",
+                title: "2 clients, 1 on the fast path, 1 lost connection, 1 removal of the path",
                 bounds: .init(
                     clients: [0, 1], breaks: 1, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true)),
             Case(
-                title: "2 clients, of which 1 has just been alone, 1 removal of the path",
+                title: "2 clients, 1 on the fast path, 1 removal of the path",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true),
                 isSmall: true),
             Case(
-                title: "2 contenders of one session that has just been alone, and 1 of another; 1 removal of the path",
+                title: "2 contenders of one session on the fast path, and 1 of another; 1 removal of the path",
                 bounds: .init(
                     clients: [0, 0, 1], breaks: 0, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true)
             ),
             Case(
                 title:
-                    "2 contenders of one session that has just been alone; 1 lost connection, 1 gives up",
+                    "2 contenders of one session on the fast path; 1 lost connection, 1 gives up",
                 bounds: .init(
                     clients: [0, 0], breaks: 1, givingUp: 1, reapings: 1, lag: 2, vacancy: eager,
                     hasJustLeft: true)),
             Case(
-                title: "2 clients, of which 1 has just been alone, 1 node deleted by hand, 1 removal of the path",
+                title: "2 clients, 1 on the fast path, 1 node deleted externally, 1 removal of the path",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, givingUp: 1, deletions: 1, reapings: 1, lag: 2, vacancy: eager,
                     hasJustLeft: true)),
             Case(
-                title: "a writer that becomes a reader, of a session that has just been alone, and a writer",
+                title: "a writer that downgrades, in a session on the fast path, and a writer",
                 bounds: .init(
                     clients: [0, 0, 1], breaks: 0, givingUp: 0, lag: 1, policies: [.write, .write, .write],
                     downgrades: 1, vacancy: eager, hasJustLeft: true)),
             Case(
-                title: "2 readers and 1 writer of one session that has just been alone",
+                title: "2 readers and 1 writer of one session on the fast path",
                 bounds: .init(
                     clients: [0, 0, 0], breaks: 0, givingUp: 0, lag: 2, policies: [.read, .read, .write],
                     vacancy: eager, hasJustLeft: true)),
             Case(
-                title: "2 clients that keep their znodes to themselves, 1 lost connection, 1 gives up",
+                title: "2 clients with private znodes, 1 lost connection, 1 gives up",
                 bounds: .init(clients: [0, 1], breaks: 1, givingUp: 1, lag: 2, isPrivate: true)),
             Case(
-                title: "3 clients that keep their znodes to themselves",
+                title: "3 clients with private znodes",
                 bounds: .init(clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1, isPrivate: true)),
             Case(
-                title: "2 contenders of one session and 1 of another that keep their znodes to themselves, 1 gives up",
+                title: "2 contenders of one session and 1 of another with private znodes, 1 gives up",
                 bounds: .init(clients: [0, 0, 1], breaks: 0, givingUp: 1, lag: 1, isPrivate: true)),
             Case(
-                title: "a writer that becomes a reader, and a writer, which keep their znodes to themselves",
+                title: "a writer that downgrades, and a writer, both with private znodes",
                 bounds: .init(
                     clients: [0, 1], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1,
                     isPrivate: true),
                 isSmall: true),
             Case(
-                title: "a semaphore of 1, 3 clients that keep their znodes to themselves",
+                title: "a semaphore of 1, 3 clients with private znodes",
                 bounds: .init(
                     clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1,
                     policies: [.permits(1, of: 1), .permits(1, of: 1), .permits(1, of: 1)], isPrivate: true)),
             Case(title: "3 clients, 1 gives up", bounds: .init(clients: [0, 1, 2], breaks: 0, givingUp: 1, lag: 2)),
         ]
 
-        @Test func everyStateIsSound() async {
+        @Test func noReachableStateViolatesAnInvariant() async {
             var sum = 0
             let start = ContinuousClock.now
             for var search in Self.cases where Budget.isFull || search.isSmall {
@@ -152,7 +152,7 @@ extension SimulationTests {
                 print(
                     "\(search.title), servers at most \(search.bounds.lag) writes behind: \(outcome.states) states,",
                     "\(outcome.transitions) steps, depth \(outcome.depth), \(ContinuousClock.now - began)",
-                    outcome.grantsWithoutList > 0 ? "\(outcome.grantsWithoutList) grants without a list" : "",
+                    outcome.grantsWithoutList > 0 ? "\(outcome.grantsWithoutList) grants without a listing" : "",
                     outcome.watchesJoined > 0 ? "\(outcome.watchesJoined) watches shared" : "")
                 #expect((outcome.grantsWithoutList > 0) == search.bounds.hasJustLeft)
                 let clients = search.bounds.clients
@@ -161,8 +161,8 @@ extension SimulationTests {
                 if let violation = outcome.violation {
                     Issue.record(
                         """
-                        \(search.title): \(violation.verdict)
-                        \(Explorer.story(search.bounds, .sound, violation.steps))
+                        \(search.title): \(violation.message)
+                        \(Explorer.trace(search.bounds, .sound, violation.steps))
                         """)
                 }
             }
@@ -170,8 +170,8 @@ extension SimulationTests {
             if Budget.isFull { #expect(sum >= 1_000_000) }
         }
 
-        /// Each rule of the recipes is left out, and the search has to notice.
-        @Test func whatTheRecipesRestOn() async {
+        /// Injects one bug at a time into the read-write lock and the semaphore. The search must detect each of them.
+        @Test func searchDetectsInjectedRecipeBugs() async {
             var readers = QueueRules.sound
             readers.readsPastWriters = true
             var one = QueueRules.sound
@@ -182,7 +182,7 @@ extension SimulationTests {
             let cases: [(title: String, rules: QueueRules, policies: [QueuePolicy])] = [
                 ("reader that ignores a writer ahead", readers, [.write, .read]),
                 ("head of the semaphore that watches only one holder", one, [single, single, single]),
-                ("poke omitted", silent, [.permits(2, of: 2), single, single]),
+                ("znode not touched to wake the next waiter", silent, [.permits(2, of: 2), single, single]),
             ]
             for (title, rules, policies) in cases {
                 let bounds = SmallWorld.Bounds(
@@ -193,28 +193,30 @@ extension SimulationTests {
 
         private func expectViolation(_ title: String, _ bounds: SmallWorld.Bounds, _ rules: QueueRules) async {
             let outcome = await Explorer.explore(bounds, rules: rules, limit: 400_000)
-            print("\(title): \(outcome.violation?.verdict ?? "not caught") in \(outcome.states) states")
+            print("\(title): \(outcome.violation?.message ?? "not caught") in \(outcome.states) states")
             #expect(outcome.violation != nil, "\(title)")
         }
 
-        /// Whoever takes the silence about a znode that it may not read for no news waits for ever.
-        @Test func whatMayNotBeReadIsNotWatched() async {
+        /// A client receives no watch events for a znode that it cannot read. A waiter that relies on such a watch
+        /// waits indefinitely.
+        @Test func searchDetectsRelianceOnWatchOfUnreadableZnode() async {
             var rules = QueueRules.sound
             rules.trustsSilence = true
             let permit = QueuePolicy.permits(1, of: 1)
             var cases: [[QueuePolicy]] = [[.exclusive, .exclusive], [.write, .read]]
-            // Of a semaphore the first who waits watches the list in any case, so it takes three, and many more states.
+            // The first waiter of a semaphore always watches the children, so exposing the bug takes three contenders
+            // and many more states.
             if Budget.isFull { cases.append([permit, permit, permit]) }
             for policies in cases {
                 let bounds = SmallWorld.Bounds(
                     clients: Array(policies.indices), breaks: 0, givingUp: 0, lag: 1, policies: policies,
                     isPrivate: true)
-                await expectViolation("a znode that may not be read, taken for a watched one", bounds, rules)
+                await expectViolation("unreadable znode treated as watched", bounds, rules)
             }
         }
 
-        /// Each rule that a saved listing rests on is left out, and the search has to notice.
-        @Test func whatASavedListingRestsOn() async {
+        /// Removes one precondition of the uncontended fast path at a time. The search must detect each omission.
+        @Test func searchDetectsInjectedFastPathBugs() async {
             var gaps = Self.eager
             gaps.ignoresGaps = true
             var parents = Self.eager
@@ -229,11 +231,11 @@ extension SimulationTests {
                     hasJustLeft: true)
             }
             let cases: [(title: String, rules: QueueRules, bounds: SmallWorld.Bounds)] = [
-                ("somebody came between", .sound, bounds(gaps)),
-                ("another parent of that name", .sound, bounds(parents, reapings: 1)),
-                ("a watch of the connection before", .sound, bounds(connections, breaks: 1, reapings: 1)),
+                ("another client enqueued in between", .sound, bounds(gaps)),
+                ("parent znode was recreated", .sound, bounds(parents, reapings: 1)),
+                ("watch from the previous connection", .sound, bounds(connections, breaks: 1, reapings: 1)),
                 (
-                    "a reader beside others",
+                    "reader that shares the lock with other readers",
                     holders,
                     SmallWorld.Bounds(
                         clients: [0, 0, 0], breaks: 0, givingUp: 0, lag: 1, policies: [.read, .read, .write],
@@ -243,28 +245,29 @@ extension SimulationTests {
             for (title, rules, bounds) in cases { await expectViolation(title, bounds, rules) }
         }
 
-        /// Whoever shares a watch that may not come to be is never told of anything.
-        @Test func onlyWatchesThatAreSetAreShared() async {
+        /// A waiter that shares a watch before the server has set it is never notified if the watch request fails.
+        @Test func searchDetectsSharingOfUnconfirmedWatch() async {
             var bounds = SmallWorld.Bounds(clients: [0, 0, 0], breaks: 0, givingUp: 1, lag: 1)
             bounds.joinsWatchesTooEarly = true
-            await expectViolation("a watch that was asked for", bounds, .sound)
+            await expectViolation("watch shared while its request is pending", bounds, .sound)
         }
 
-        /// An event that comes ahead of the news that the watch is set is taken for one of an earlier watch.
-        @Test func thatAWatchIsSetIsToldAheadOfItsEvents() async {
+        /// If a watch event arrives before the confirmation that the watch is set, the machine attributes it to an
+        /// earlier watch.
+        @Test func searchDetectsEventDeliveredBeforeWatchConfirmation() async {
             var bounds = SmallWorld.Bounds(clients: [0, 0], breaks: 0, givingUp: 1, lag: 1)
             #expect(await Explorer.explore(bounds).violation == nil)
             bounds.tellsOfWatchesLate = true
-            await expectViolation("an event ahead of the news of its watch", bounds, .sound)
+            await expectViolation("event delivered before its watch is confirmed", bounds, .sound)
         }
 
-        /// The order of clients may be left out of account: it saves states, and changes nothing.
+        /// Treating clients as interchangeable reduces the number of states without changing the result.
         @Test func interchangeableClientsAreCountedOnce() async {
             var bounds = SmallWorld.Bounds(clients: [0, 1], breaks: 0, givingUp: 1, lag: 2)
             let less = await Explorer.explore(bounds).states
             bounds.isSymmetric = false
             let more = await Explorer.explore(bounds).states
-            // Half of them, and those that look the same from both sides.
+            // Expect half of the states, plus a few because symmetric states have no mirror image to merge with.
             #expect(less * 2 >= more && less * 2 < more + more / 20, "\(less) of \(more)")
         }
     }

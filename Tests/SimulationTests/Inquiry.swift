@@ -5,13 +5,13 @@ import ZooKeeperTestKit
 
 typealias Answer = QueueMachine.Answer
 
-/// What a client of a simulated world asks its servers.
+/// A request that a simulated client sends to its server.
 enum Inquiry: Hashable, Sendable {
     case ofMachine(QueueMachine.Question)
-    /// Read the lock's path and watch it; see `Vacancy`.
+    /// Reads the lock path and sets a watch on it. See `UncontendedFastPath`.
     case watchParent(attempt: Int)
 
-    /// `nil` for an action that asks the servers for nothing.
+    /// Returns `nil` if the action does not send a request.
     init?(_ action: QueueMachine.Action) {
         guard let question = QueueMachine.Question(action) else { return nil }
         self = .ofMachine(question)
@@ -26,7 +26,7 @@ enum Inquiry: Hashable, Sendable {
         }
     }
 
-    /// The node of which a watch will do that the session has set already.
+    /// The znode that this request watches, if an existing watch of the same session can serve the request instead.
     var joinable: String? {
         if case .ofMachine(.watch(let name)) = self { name } else { nil }
     }
@@ -38,11 +38,11 @@ enum Inquiry: Hashable, Sendable {
         }
     }
 
-    /// - Parameter acl: Of the nodes; the lock's path is open to everybody.
+    /// - Parameter acl: The ACL of contender znodes. The lock path always gets an open ACL.
     func request(on path: NodePath, _ policy: QueuePolicy, acl: [ACL] = [.open]) -> ServerRequest {
         switch self {
         case .watchParent: return .get(path, watch: true)
-        // In place of a second try with the version that the node has.
+        // Write unconditionally instead of retrying with the znode's current version.
         case .ofMachine(.poke(let name)): return .set(path.appending(unchecked: name), data: [], version: nil)
         case .ofMachine(let question):
             let isParent = if case .makeParents = question { true } else { false }
@@ -52,21 +52,23 @@ enum Inquiry: Hashable, Sendable {
         }
     }
 
-    /// The event that tells the machine what came of it; `nil`: it is nothing to a machine.
+    /// Returns the event that reports the response to the state machine, or `nil` if the request did not come from a
+    /// machine.
     ///
-    /// - Parameter isFirst: of a creation; see `Vacancy`.
+    /// - Parameter isFirst: For a create request, whether the new znode is known to be first in the queue. See
+    ///   `UncontendedFastPath`.
     func event(_ answer: Result<Answer, RequestFailure>, isFirst: Bool = false) -> QueueMachine.Event? {
         if case .ofMachine(let question) = self { question.event(answer, isFirst: isFirst) } else { nil }
     }
 
-    /// The event that tells the machine what a watch of this inquiry has seen.
+    /// Returns the event to post to the state machine when the watch set by this request fires.
     func event(_ kind: WatchEvent.Kind) -> QueueMachine.Event? {
         if case .ofMachine(let question) = self { question.event(kind) } else { nil }
     }
 }
 
 extension ServerRequest {
-    /// What a client without a root asks for; the machines send no credentials.
+    /// Converts a request from a client without a chroot. The state machines never send credentials.
     init(_ request: Request) {
         self = ServerRequest(request, below: .root) ?? .sync
     }

@@ -1,21 +1,23 @@
 import Testing
 
 extension SimulationTests {
-    /// The lease clock against late pings of the leader and late relays of the followers, as fractions of the session timeout T. The tick is
-    /// T/8; what happens in each schedule: members are cut off, and idle sessions acquire.
+    /// Tests the lease clock against delayed leader pings and delayed follower relays. Delays are fractions of the
+    /// session timeout T, and the tick is T/8. In each schedule, ensemble members are partitioned while idle sessions
+    /// acquire the lock.
     @Suite(.serialized) struct LeaseLatenessTests {
         struct Lateness: Sendable, CustomTestStringConvertible {
             var isConfirmed: Bool
-            /// In hundredths of T.
+            /// The maximum delays, in hundredths of T.
             var pings: Int64
             var relays: Int64
-            /// Members are cut off for a while only, and all that was under way arrives then, at once.
+            /// Whether partitions can be brief, in which case all delayed messages arrive in a burst when the partition
+            /// heals.
             var stalls = false
-            /// By the rule's word.
-            var isPromised: Bool
+            /// Whether the lease is guaranteed to be safe under these delays.
+            var isGuaranteed: Bool
 
-            /// What a debug build tries.
-            var isEveryday: Bool { isPromised && !stalls && (pings == 0) != (relays == 0) }
+            /// Whether this case also runs in a debug build.
+            var runsInDebugBuild: Bool { isGuaranteed && !stalls && (pings == 0) != (relays == 0) }
 
             var testDescription: String {
                 "\(isConfirmed ? "confirmed" : "provisional") lease, pings late by \(Double(pings) / 100) T, relays by \(Double(relays) / 100) T\(stalls ? ", stalls" : "")"
@@ -33,40 +35,40 @@ extension SimulationTests {
         }
 
         static let cases: [Lateness] = [
-            .init(isConfirmed: true, pings: 0, relays: 0, isPromised: true),
-            .init(isConfirmed: true, pings: 30, relays: 0, isPromised: true),
-            .init(isConfirmed: true, pings: 0, relays: 30, isPromised: true),
-            .init(isConfirmed: true, pings: 10, relays: 10, isPromised: true),
-            .init(isConfirmed: true, pings: 0, relays: 0, stalls: true, isPromised: true),
-            .init(isConfirmed: true, pings: 15, relays: 0, stalls: true, isPromised: true),
-            .init(isConfirmed: true, pings: 0, relays: 8, stalls: true, isPromised: true),
-            .init(isConfirmed: true, pings: 0, relays: 30, stalls: true, isPromised: false),
-            .init(isConfirmed: true, pings: 20, relays: 20, isPromised: false),
-            .init(isConfirmed: true, pings: 30, relays: 30, isPromised: false),
-            // T/3 less half a tick is 0.27 T.
-            .init(isConfirmed: false, pings: 0, relays: 0, isPromised: true),
-            .init(isConfirmed: false, pings: 10, relays: 10, isPromised: true),
-            .init(isConfirmed: false, pings: 26, relays: 0, isPromised: true),
-            .init(isConfirmed: false, pings: 0, relays: 26, isPromised: true),
-            .init(isConfirmed: false, pings: 10, relays: 10, stalls: true, isPromised: false),
-            .init(isConfirmed: false, pings: 30, relays: 0, isPromised: false),
-            .init(isConfirmed: false, pings: 0, relays: 30, isPromised: false),
-            .init(isConfirmed: false, pings: 20, relays: 20, isPromised: false),
-            .init(isConfirmed: false, pings: 30, relays: 30, isPromised: false),
+            .init(isConfirmed: true, pings: 0, relays: 0, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 30, relays: 0, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 0, relays: 30, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 10, relays: 10, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 0, relays: 0, stalls: true, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 15, relays: 0, stalls: true, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 0, relays: 8, stalls: true, isGuaranteed: true),
+            .init(isConfirmed: true, pings: 0, relays: 30, stalls: true, isGuaranteed: false),
+            .init(isConfirmed: true, pings: 20, relays: 20, isGuaranteed: false),
+            .init(isConfirmed: true, pings: 30, relays: 30, isGuaranteed: false),
+            // T/3 minus half a tick is 0.27 T.
+            .init(isConfirmed: false, pings: 0, relays: 0, isGuaranteed: true),
+            .init(isConfirmed: false, pings: 10, relays: 10, isGuaranteed: true),
+            .init(isConfirmed: false, pings: 26, relays: 0, isGuaranteed: true),
+            .init(isConfirmed: false, pings: 0, relays: 26, isGuaranteed: true),
+            .init(isConfirmed: false, pings: 10, relays: 10, stalls: true, isGuaranteed: false),
+            .init(isConfirmed: false, pings: 30, relays: 0, isGuaranteed: false),
+            .init(isConfirmed: false, pings: 0, relays: 30, isGuaranteed: false),
+            .init(isConfirmed: false, pings: 20, relays: 20, isGuaranteed: false),
+            .init(isConfirmed: false, pings: 30, relays: 30, isGuaranteed: false),
         ]
 
-        @Test(arguments: Budget.isFull ? cases : cases.filter(\.isEveryday))
-        func staysWithinItsWord(lateness: Lateness) async {
-            var campaign = Campaign { lateness.setting(seed: $0) }
-            campaign.stopsAtFirst = false
-            let tally = await campaign.run(Budget.seeds ?? 1..<(Budget.isFull ? 121 : 2))
+        @Test(arguments: Budget.isFull ? cases : cases.filter(\.runsInDebugBuild))
+        func sessionOutlivesLeaseUnderToleratedDelays(lateness: Lateness) async {
+            var runner = Campaign { lateness.setting(seed: $0) }
+            runner.stopsAtFirst = false
+            let summary = await runner.run(Budget.seeds ?? 1..<(Budget.isFull ? 121 : 2))
             print(
-                lateness.isPromised ? "promised:" : "residual:",
-                "\(lateness.testDescription): \(tally.failures.count) of \(tally.schedules) schedules with a session that ended",
-                "too early (\(tally.sessionsEnded) ended)")
-            guard lateness.isPromised, let failure = tally.failures.first else { return }
-            print(await campaign.story(seed: failure.seed).split(separator: "\n").suffix(80).joined(separator: "\n"))
-            Issue.record("seed \(failure.seed): \(failure.verdicts)")
+                lateness.isGuaranteed ? "guaranteed:" : "not guaranteed:",
+                "\(lateness.testDescription): \(summary.failures.count) of \(summary.schedules) schedules with a session that expired",
+                "too early (\(summary.sessionsEnded) expired in total)")
+            guard lateness.isGuaranteed, let failure = summary.failures.first else { return }
+            print(await runner.trace(seed: failure.seed).split(separator: "\n").suffix(80).joined(separator: "\n"))
+            Issue.record("seed \(failure.seed): \(failure.violations)")
         }
     }
 }

@@ -1,7 +1,8 @@
 import TestSupport
 import Testing
 
-/// The production queue machine and lease clock in a world whose time, network and faults a seed decides, or a search goes through.
+/// Runs the production queue machine and lease clock in a simulation. Timing, network behaviour and faults are either
+/// derived from a seed or explored exhaustively.
 ///
-/// One after the other: each uses all threads that there are for it.
+/// The tests run serially because each one uses all the threads available to the simulation.
 @Suite(.serialized, .computes) struct SimulationTests {}

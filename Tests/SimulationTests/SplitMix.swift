@@ -1,18 +1,15 @@
-/// SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014): the same numbers from the same seed.
+import ZooKeeperTestKit
+
+/// Draws the simulation's random values from a `SeededGenerator`, so that the same seed always produces the same
+/// schedule.
 struct SplitMix: RandomNumberGenerator {
-    private var state: UInt64
+    private var generator: SeededGenerator
 
-    init(seed: UInt64) { state = seed }
+    init(seed: UInt64) { generator = SeededGenerator(seed: seed) }
 
-    mutating func next() -> UInt64 {
-        state &+= 0x9E37_79B9_7F4A_7C15
-        var mixed = state
-        mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
-        mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-        return mixed ^ (mixed >> 31)
-    }
+    mutating func next() -> UInt64 { generator.next() }
 
-    // Written out: the standard library does not promise the same numbers in its next version.
+    // These are implemented here because the standard library's random algorithms may change between Swift versions.
 
     mutating func below(_ bound: Int) -> Int {
         bound <= 1 ? 0 : Int(next() % UInt64(bound))
@@ -24,7 +21,7 @@ struct SplitMix: RandomNumberGenerator {
 
     mutating func chance(_ percent: Int) -> Bool { below(100) < percent }
 
-    /// At its worst as often as not.
+    /// Returns the upper bound half of the time, and otherwise a uniformly distributed value in `range`.
     mutating func lateness(_ range: ClosedRange<Int64>) -> Int64 {
         range.upperBound == 0 ? 0 : chance(50) ? range.upperBound : within(range)
     }
@@ -33,9 +30,9 @@ struct SplitMix: RandomNumberGenerator {
         elements.isEmpty ? nil : elements[below(elements.count)]
     }
 
-    /// A waiting time with this mean, for events that come by chance; not more than eight times the mean.
+    /// Returns a delay between random events, with roughly the given mean and at most eight times the mean.
     mutating func waiting(mean: Int64) -> Int64 {
-        // The shape matters, not the law: a half is short, a quarter is longer, ...
+        // The exact distribution does not matter, as long as short delays are common and long ones are rare.
         var length = within(0...mean)
         for _ in 0..<3 where chance(50) { length += within(0...mean) }
         return length

@@ -4,15 +4,15 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 extension SimulationTests {
-    /// Random schedules of those who take several locks at once, and of those who take one. Never: two with the same lock, some of the locks
-    /// without the others, a token that does not rise, a node without an owner, a circle of those who wait.
+    /// Runs random schedules that mix multi-lock and single-lock contenders. Checks that a lock never has two holders,
+    /// a multi-lock is granted all or nothing, tokens increase, no znode is orphaned and waiters never deadlock.
     @Suite(.serialized) struct MultiLockScheduleTests {
-        /// What may go wrong.
-        enum Weather: String, CaseIterable, Sendable {
+        /// Selects the faults to inject.
+        enum FaultProfile: String, CaseIterable, Sendable {
             case calm, network, expiry, hands, storm
-            /// Few, who come again and again.
+            /// A few contenders acquire their locks repeatedly.
             case alone
-            /// Whose znodes nobody else may read.
+            /// Contender znodes are readable only by the client that created them.
             case secretive
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
@@ -54,7 +54,7 @@ extension SimulationTests {
             }
         }
 
-        private struct Tally: Sendable {
+        private struct Summary: Sendable {
             var schedules = 0
             var bodies = 0
             var groupBodies = 0
@@ -62,71 +62,72 @@ extension SimulationTests {
             var grantsWithoutList = 0
             var groupGrantsWithoutList = 0
             var watchesJoined = 0
-            var failure: (seed: UInt64, verdict: MultiWorld.Verdict)?
+            var failure: (seed: UInt64, violation: MultiWorld.Violation)?
         }
 
         private func run(
             _ seeds: Range<UInt64>, _ setting: @escaping @Sendable (UInt64) -> MultiWorld.Setting
-        ) async -> Tally {
+        ) async -> Summary {
             await Background.run {
-                var tally = Tally()
+                var summary = Summary()
                 for seed in seeds {
                     var world = MultiWorld(setting(seed), seed: seed)
                     world.run()
-                    tally.schedules += 1
-                    tally.bodies += world.bodies
-                    tally.groupBodies += world.groupBodies
-                    tally.struck += world.struck
-                    tally.grantsWithoutList += world.grantsWithoutList
-                    tally.watchesJoined += world.watchesJoined
-                    tally.groupGrantsWithoutList += world.groupGrantsWithoutList
-                    if let verdict = world.verdict {
-                        tally.failure = (seed, verdict)
+                    summary.schedules += 1
+                    summary.bodies += world.bodies
+                    summary.groupBodies += world.groupBodies
+                    summary.struck += world.struck
+                    summary.grantsWithoutList += world.grantsWithoutList
+                    summary.watchesJoined += world.watchesJoined
+                    summary.groupGrantsWithoutList += world.groupGrantsWithoutList
+                    if let violation = world.violation {
+                        summary.failure = (seed, violation)
                         break
                     }
                 }
-                return tally
+                return summary
             }
         }
 
-        private func story(_ setting: MultiWorld.Setting, seed: UInt64) async -> String {
+        private func trace(_ setting: MultiWorld.Setting, seed: UInt64) async -> String {
             await Background.run {
                 var world = MultiWorld(setting, seed: seed)
-                world.story = []
+                world.trace = []
                 world.run()
-                return (world.story ?? []).joined(separator: "\n") + "\nVIOLATION: \(world.verdict as Any)"
+                return (world.trace ?? []).joined(separator: "\n") + "\nVIOLATION: \(world.violation as Any)"
             }
         }
 
-        @Test(arguments: Weather.allCases) func nothingIsEverWrong(weather: Weather) async {
+        @Test(arguments: FaultProfile.allCases) func randomSchedulesViolateNoInvariant(profile: FaultProfile) async {
             if let seed = Budget.seed {
-                print(await story(weather.setting(seed: seed), seed: seed))
+                print(await trace(profile.setting(seed: seed), seed: seed))
                 return
             }
             let start = ContinuousClock.now
             let seeds = Budget.seeds ?? 1..<(Budget.isFull ? 5001 : 13)
-            let tally = await run(seeds) { weather.setting(seed: $0) }
+            let summary = await run(seeds) { profile.setting(seed: $0) }
             print(
-                "several locks, \(weather.rawValue): seeds \(seeds), \(tally.schedules) schedules, \(tally.bodies) leases,",
-                "\(tally.groupBodies) of several locks, \(tally.grantsWithoutList) grants without a list,",
-                "\(tally.groupGrantsWithoutList) of several locks, \(tally.watchesJoined) watches shared, \(tally.struck) times something went wrong,",
+                "several locks, \(profile.rawValue): seeds \(seeds), \(summary.schedules) schedules, \(summary.bodies) leases,",
+                "\(summary.groupBodies) of several locks, \(summary.grantsWithoutList) grants without a listing,",
+                "\(summary.groupGrantsWithoutList) of several locks, \(summary.watchesJoined) watches shared, \(summary.struck) faults injected,",
                 "\(ContinuousClock.now - start)"
             )
-            if let (seed, verdict) = tally.failure {
+            if let (seed, violation) = summary.failure {
                 Issue.record(
-                    "seed \(seed): \(verdict); SIMULATION_SEED=\(seed) swift test --filter MultiLockScheduleTests tells the story"
+                    "seed \(seed): \(violation); for a trace, run SIMULATION_SEED=\(seed) swift test --filter MultiLockScheduleTests"
                 )
             }
-            #expect(tally.groupBodies > tally.schedules)
-            #expect(tally.watchesJoined > 0)
-            if weather == .alone { #expect(tally.groupGrantsWithoutList > tally.schedules / 2) }
+            #expect(summary.groupBodies > summary.schedules)
+            #expect(summary.watchesJoined > 0)
+            if profile == .alone { #expect(summary.groupGrantsWithoutList > summary.schedules / 2) }
         }
 
-        /// What the freedom from deadlock rests on, left out.
+        /// An injected bug that breaks deadlock freedom.
         enum Mutation: String, CaseIterable, Sendable {
-            /// One of the locks, such as the node that all tasks of a process share, is taken on its own, and held while the rest is entered.
+            /// One lock, such as the znode that all tasks of a process share, is acquired separately and held while the
+            /// contender queues for the rest.
             case oneIsTakenFirst
-            /// Whose node was deleted enters that queue again, alone.
+            /// A contender whose znode was deleted re-enters only that queue instead of all of them.
             case aPlaceIsTakenAnewAlone
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
@@ -147,25 +148,28 @@ extension SimulationTests {
             }
         }
 
-        @Test(arguments: Mutation.allCases) func aDeadlockIsFound(mutation: Mutation) async throws {
+        @Test(arguments: Mutation.allCases) func injectedBugCausesDetectedDeadlock(mutation: Mutation) async throws {
             let seeds = Budget.seeds ?? 1..<2001
-            let tally = await run(seeds) { mutation.setting(seed: $0) }
-            let failure = try #require(tally.failure, "\(mutation) was not missed in \(tally.schedules) schedules")
-            #expect(failure.verdict.kind == .deadlock)
-            print("\(mutation.rawValue): seed \(failure.seed), after \(tally.schedules) schedules: \(failure.verdict)")
-            // The same schedules with the rule, and with everything looked at.
+            let summary = await run(seeds) { mutation.setting(seed: $0) }
+            let failure = try #require(
+                summary.failure, "\(mutation) was not detected in \(summary.schedules) schedules")
+            #expect(failure.violation.kind == .deadlock)
+            print(
+                "\(mutation.rawValue): seed \(failure.seed), after \(summary.schedules) schedules: \(failure.violation)"
+            )
+            // As a control, run the same schedules without the bug and check all invariants.
             let control = await run(1..<(Budget.isFull ? 2001 : 101)) { seed in
                 var setting = mutation.setting(seed: seed)
                 (setting.takesOneFirst, setting.rules) = (false, .sound)
-                setting.kinds = Set(MultiWorld.Verdict.Kind.allCases)
+                setting.kinds = Set(MultiWorld.Violation.Kind.allCases)
                 return setting
             }
             #expect(control.failure == nil)
-            print("with the rule: \(control.schedules) schedules, \(control.groupBodies) leases of several locks")
+            print("without the bug: \(control.schedules) schedules, \(control.groupBodies) leases of several locks")
         }
 
-        /// What saved listings rest on, left out: that nobody has come between.
-        @Test func savedListingsThatIgnoreOthersAreNoticed() async throws {
+        /// Removes the fast path's check that no other client has enqueued in between.
+        @Test func fastPathThatIgnoresSequenceGapsIsDetected() async throws {
             @Sendable func setting(ignoresGaps: Bool) -> MultiWorld.Setting {
                 var setting = MultiWorld.Setting()
                 (setting.paths, setting.clients, setting.groups, setting.singles) = (2, 2, 3, 0)
@@ -175,23 +179,25 @@ extension SimulationTests {
                 setting.vacancy = rules
                 return setting
             }
-            let tally = await run(Budget.seeds ?? 1..<1001) { _ in setting(ignoresGaps: true) }
-            let failure = try #require(tally.failure, "not missed in \(tally.schedules) schedules")
-            #expect(failure.verdict.kind == .exclusion || failure.verdict.kind == .token)
-            print("gaps ignored: seed \(failure.seed): \(failure.verdict)")
+            let summary = await run(Budget.seeds ?? 1..<1001) { _ in setting(ignoresGaps: true) }
+            let failure = try #require(summary.failure, "the bug was not detected in \(summary.schedules) schedules")
+            #expect(failure.violation.kind == .exclusion || failure.violation.kind == .token)
+            print("gaps ignored: seed \(failure.seed): \(failure.violation)")
             let control = await run(failure.seed..<failure.seed + (Budget.isFull ? 500 : 5)) { _ in
                 setting(ignoresGaps: false)
             }
             #expect(control.failure == nil)
             #expect(control.groupGrantsWithoutList > 0)
-            print("with the rule: \(control.schedules) schedules, \(control.grantsWithoutList) grants without a list")
+            print(
+                "without the bug: \(control.schedules) schedules, \(control.grantsWithoutList) grants without a listing"
+            )
         }
 
-        @Test func aScheduleIsTheSameEachTime() async {
-            let setting = Weather.storm.setting(seed: 3)
-            let first = await story(setting, seed: 3)
+        @Test func sameSeedProducesSameTrace() async {
+            let setting = FaultProfile.storm.setting(seed: 3)
+            let first = await trace(setting, seed: 3)
             #expect(first.count > 1000)
-            #expect(await story(setting, seed: 3) == first)
+            #expect(await trace(setting, seed: 3) == first)
         }
     }
 }

@@ -3,19 +3,19 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// A request of an attempt.
+/// A request sent by an acquisition attempt.
 struct MultiAsk {
     var actor: Int
     var entry: Int
     var question: MultiQuestion
     var request: ServerRequest
-    /// The removal of nodes that nobody was ahead of: the numbers that they had used up.
+    /// For a request that deletes znodes at the head of their queues, the sequence numbers that those znodes consumed.
     var leaves: [Place] = []
 
     struct Place: Hashable, Sendable {
         var path: NodePath
         var number: Int32
-        /// A group's transaction uses up two in the first of its queues.
+        /// The last sequence number consumed. A multi-lock transaction consumes two in its first queue.
         var last: Int32
 
         init?(_ name: String, of queue: Int, _ paths: [NodePath], isGroup: Bool) {
@@ -26,17 +26,17 @@ struct MultiAsk {
     }
 }
 
-/// What a client of this world asks its servers.
+/// The kinds of request that a client in ``MultiWorld`` sends to its server.
 enum MultiQuestion: Hashable, Sendable {
-    /// Of one queue; `nil`: of a machine that has just one.
-    case inquiry(Int?, Inquiry)
+    /// A request for the queue at the given index. The index is `nil` for a single-lock machine.
+    case operation(Int?, Inquiry)
     case ofGroup(MultiLockMachine.Question)
-    /// Of no machine; see `Vacancy`.
+    /// A watch that belongs to the client rather than to a state machine. See `UncontendedFastPath`.
     case watchParent(NodePath, attempt: Int)
 
     var lists: Bool {
         switch self {
-        case .inquiry(_, let inquiry): inquiry.lists
+        case .operation(_, let operation): operation.lists
         case .ofGroup(.list): true
         default: false
         }
@@ -44,27 +44,27 @@ enum MultiQuestion: Hashable, Sendable {
 
     func request(_ paths: [NodePath], acl: [ACL] = [.open]) -> ServerRequest {
         switch self {
-        case .inquiry(let queue, let inquiry): return inquiry.request(on: paths[queue ?? 0], .exclusive, acl: acl)
+        case .operation(let queue, let operation): return operation.request(on: paths[queue ?? 0], .exclusive, acl: acl)
         case .ofGroup(let question):
-            // The locks' paths are open to everybody.
+            // Lock paths always get an open ACL.
             let isParent = if case .makeParent = question { true } else { false }
             return ServerRequest(question.request(on: paths, .exclusive, .init(acl: isParent ? [.open] : acl)))
         case .watchParent(let path, _): return .get(path, watch: true)
         }
     }
 
-    /// - Parameter isFirst: of an entry.
+    /// - Parameter isFirst: For a create request, whether the new znodes are known to be first in their queues.
     func post(_ result: Result<Reply, RequestFailure>, session: Int64, count: Int, isFirst: Bool = false) -> MultiPost?
     {
         switch self {
-        case .inquiry(let queue, let inquiry):
+        case .operation(let queue, let operation):
             var answer = result.map { Answer($0, in: session) }
-            if case .ofMachine(.makeParents) = inquiry, result.isThere { answer = .success(.done) }
-            guard let event = inquiry.event(answer, isFirst: isFirst) else { return nil }
+            if case .ofMachine(.makeParents) = operation, result.isNodeExistsError { answer = .success(.done) }
+            guard let event = operation.event(answer, isFirst: isFirst) else { return nil }
             return queue.map { .multi(.inQueue($0, event)) } ?? .queue(event)
         case .ofGroup(let question):
             var result = result
-            if case .makeParent = question, result.isThere { result = .success(.done) }
+            if case .makeParent = question, result.isNodeExistsError { result = .success(.done) }
             return .multi(question.event(result, in: session, count: count, isFirst: isFirst))
         case .watchParent: return nil
         }
@@ -72,8 +72,8 @@ enum MultiQuestion: Hashable, Sendable {
 }
 
 extension Result<Reply, RequestFailure> {
-    /// Whether what was to be created is there already.
-    fileprivate var isThere: Bool {
+    /// Whether a create request failed because the znode already exists.
+    fileprivate var isNodeExistsError: Bool {
         if case .failure(let failure) = self { failure.code == .nodeExists } else { false }
     }
 }

@@ -3,38 +3,38 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// A client: its session, its connection, and what is on its way.
+/// A simulated client with its session, connection and in-flight messages.
 struct MultiClient {
     struct Watcher: Hashable, Sendable {
-        /// `nil`: it is the client's own; see `Vacancy`.
+        /// `nil` if the watch belongs to the client itself. See `UncontendedFastPath`.
         var actor: Int?
         var entry = 0
         var queue: Int?
-        var inquiry: Inquiry
+        var operation: Inquiry
     }
 
     var session: Int64
     var connection: ConnectionID
     var isConnected = true
-    /// What the lease clock says. The session ends only when it says no: that is its promise.
+    /// Stands in for the lease clock, which guarantees that the session expires only after this has become `false`.
     var leaseIsValid = true
     var isExpired = false
-    /// Sent, not arrived.
+    /// Requests that were sent but have not reached the server.
     var toServer: [MultiAsk] = []
-    /// On the way back.
+    /// Responses and events that have not reached the client.
     var toClient: [MultiPacket] = []
-    /// Not answered, as far as the client knows, in order.
+    /// Requests for which the client has not received a response, in the order sent.
     var outstanding: [MultiAsk] = []
-    /// Waits for a connection.
+    /// Requests that are waiting for a connection.
     var parked: [MultiAsk] = []
     var watches = ClientWatches<Watcher>()
-    /// By `get`, in this connection.
+    /// The paths watched by a `get` request on the current connection.
     var watchedHere: Set<NodePath> = []
     var followers: [MultiWorld.Follower] = []
-    /// Writes of a lost connection that may still be executed.
+    /// Writes sent on a lost connection that the leader may still execute.
     var stragglers: [MultiAsk] = []
     var lastZxid: Int64 = 0
-    /// What it knows of the queues that it has had to itself.
+    /// The fast-path state of each queue that this client has used without contention.
     var vacancies: [NodePath: Vacancy] = [:]
 }
 
@@ -43,16 +43,16 @@ extension MultiWorld {
         actors.indices.filter { actors[$0].client == client && actors[$0].entry > 0 && !actors[$0].isOver }
     }
 
-    mutating func submit(_ ask: MultiAsk, _ client: Int) {
-        guard clients[client].isConnected else { return clients[client].parked.append(ask) }
-        clients[client].outstanding.append(ask)
-        clients[client].toServer.append(ask)
+    mutating func submit(_ clientRequest: MultiAsk, _ client: Int) {
+        guard clients[client].isConnected else { return clients[client].parked.append(clientRequest) }
+        clients[client].outstanding.append(clientRequest)
+        clients[client].toServer.append(clientRequest)
     }
 
     mutating func lose(_ number: Int) {
         note("client \(number) has lost its connection")
         clients[number].isConnected = false
-        // What the server had forwarded is in the log; what it had not may still reach the leader.
+        // Writes that the server has forwarded are already in the log. The others may still reach the leader.
         clients[number].stragglers = clients[number].toServer.filter(\.request.isWrite)
         (clients[number].toServer, clients[number].toClient) = ([], [])
         clients[number].watchedHere = []
@@ -63,23 +63,27 @@ extension MultiWorld {
         for actor in observers(of: number) { post(actor, .both(.suspended), of: actors[actor].entry) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
-        for ask in failed { fail(ask, .connectionLost, isSent: true) }
+        for clientRequest in failed { fail(clientRequest, .connectionLost, isSent: true) }
         disappointFollowers(number)
     }
 
-    private mutating func fail(_ ask: MultiAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
-        let failure = RequestFailure(code, outcomeIsUnknown: isSent && ask.request.isWrite, wasNeverSent: !isSent)
-        let count = actors[ask.actor].paths.count
-        post(ask.actor, ask.question.post(.failure(failure), session: 0, count: count), of: ask.entry)
+    private mutating func fail(_ clientRequest: MultiAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
+        let failure = RequestFailure(
+            code, outcomeIsUnknown: isSent && clientRequest.request.isWrite, wasNeverSent: !isSent)
+        let count = actors[clientRequest.actor].paths.count
+        post(
+            clientRequest.actor, clientRequest.question.post(.failure(failure), session: 0, count: count),
+            of: clientRequest.entry)
     }
 
     mutating func reconnect(_ number: Int) {
-        // The leader is asked whether the session lives; from then on it refuses what comes by way of the old server.
+        // Reconnecting revalidates the session with the leader, which then rejects requests forwarded by the old
+        // server.
         clients[number].stragglers = []
         guard !clients[number].isExpired else { return endSession(number) }
         note("client \(number) is connected again")
         if random.chance(50) { catchUp(number) }
-        // A server that is behind what the client has seen does not take it.
+        // A server rejects a client that has seen a newer zxid than its own, so it must catch up first.
         if servers[number].tree.lastZxid < clients[number].lastZxid { catchUp(number) }
         lastConnection += 1
         clients[number].connection = ConnectionID(lastConnection)
@@ -99,13 +103,13 @@ extension MultiWorld {
     private mutating func endSession(_ number: Int) {
         note("client \(number) learns that its session has expired")
         let old = clients[number]
-        let told = observers(of: number).map { ($0, actors[$0].entry) }
+        let recipients = observers(of: number).map { ($0, actors[$0].entry) }
         catchUp(number)
         lastConnection += 1
         clients[number] = MultiClient(session: old.session + 1000, connection: ConnectionID(lastConnection))
-        for (actor, entry) in told { post(actor, .both(.sessionEnded(.sessionExpired)), of: entry) }
-        // Whoever has entered again has another number by now, and hears nothing of these.
-        for ask in old.parked { fail(ask, .sessionExpired, isSent: false) }
+        for (actor, entry) in recipients { post(actor, .both(.sessionEnded(.sessionExpired)), of: entry) }
+        // Contenders that have re-entered have a new entry number by now, so they ignore these failures.
+        for clientRequest in old.parked { fail(clientRequest, .sessionExpired, isSent: false) }
     }
 
     mutating func lapse(_ number: Int) {
@@ -117,34 +121,40 @@ extension MultiWorld {
 
     mutating func deliver(_ number: Int) {
         switch clients[number].toClient.removeFirst() {
-        case .answer(let ask, let result, let zxid):
+        case .answer(let clientRequest, let result, let zxid):
             clients[number].outstanding.removeFirst()
             clients[number].lastZxid = max(clients[number].lastZxid, zxid)
-            if case .inquiry(let queue, let inquiry) = ask.question {
+            if case .operation(let queue, let operation) = clientRequest.question {
                 clients[number].watches.add(
-                    MultiClient.Watcher(actor: ask.actor, entry: ask.entry, queue: queue, inquiry: inquiry),
-                    for: ask.request, result)
-                if case .get(let path, watch: true) = ask.request, case .success = result {
+                    MultiClient.Watcher(
+                        actor: clientRequest.actor, entry: clientRequest.entry, queue: queue, operation: operation),
+                    for: clientRequest.request, result)
+                if case .get(let path, watch: true) = clientRequest.request, case .success = result {
                     clients[number].watchedHere.insert(path)
                 }
             }
-            let isFirst = noteVacancies(number, ask, result)
+            let isFirst = noteVacancies(number, clientRequest, result)
             let session = clients[number].session
             let answer = result.mapError { RequestFailure($0.code, failedOperation: $0.failedOperation) }
-            let count = actors[ask.actor].paths.count
+            let count = actors[clientRequest.actor].paths.count
             post(
-                ask.actor, ask.question.post(answer, session: session, count: count, isFirst: isFirst), of: ask.entry)
-            answerFollowers(of: ask, answer.map { _ in }, number)
+                clientRequest.actor,
+                clientRequest.question.post(answer, session: session, count: count, isFirst: isFirst),
+                of: clientRequest.entry)
+            answerFollowers(of: clientRequest, answer.map { _ in }, number)
         case .event(let event):
             clients[number].lastZxid = max(clients[number].lastZxid, servers[number].tree.lastZxid)
             clients[number].watchedHere.remove(event.path)
             for watcher in clients[number].watches.take(event) {
-                if case .watchParent(let attempt) = watcher.inquiry {
+                if case .watchParent(let attempt) = watcher.operation {
                     clients[number].vacancies[event.path]?.watchIsOver(attempt)
                 }
-                guard let told = watcher.inquiry.event(event.kind), let actor = watcher.actor else { continue }
+                guard let machineEvent = watcher.operation.event(event.kind), let actor = watcher.actor else {
+                    continue
+                }
                 post(
-                    actor, watcher.queue.map { .multi(.inQueue($0, told)) } ?? .queue(told), of: watcher.entry)
+                    actor, watcher.queue.map { .multi(.inQueue($0, machineEvent)) } ?? .queue(machineEvent),
+                    of: watcher.entry)
             }
         }
     }

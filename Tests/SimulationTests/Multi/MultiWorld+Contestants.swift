@@ -3,7 +3,7 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// One attempt to get some locks, by the production machine.
+/// One attempt to acquire one or more locks, driven by a production state machine.
 struct MultiActor {
     enum Machine {
         case queue(QueueMachine)
@@ -15,10 +15,10 @@ struct MultiActor {
     var client: Int
     var paths: [NodePath]
     var machine: Machine
-    /// How often it has entered: once for each session.
+    /// The number of times that the attempt has entered the queues, which it does once per session.
     var entry = 0
     var isHolding = false
-    /// Has asked who else is in the queues.
+    /// Whether the attempt has listed the queues.
     var hasListed = false
     var isLost = false
     var isOver = false
@@ -41,7 +41,7 @@ struct MultiActor {
 enum MultiPost {
     case queue(QueueMachine.Event)
     case multi(MultiLockMachine.Event)
-    /// What both kinds understand.
+    /// An event that both kinds of machine accept.
     case both(Common)
 
     enum Common {
@@ -125,7 +125,7 @@ extension MultiWorld {
         leave(number)
     }
 
-    /// Gives up, or gives back.
+    /// Releases the locks that are held and cancels the attempts that are still waiting.
     mutating func leave(_ number: Int) {
         contestants[number].isLeaving = true
         for actor in contestants[number].actors {
@@ -177,7 +177,7 @@ extension MultiWorld {
         }
     }
 
-    private mutating func ask(_ actor: Int, _ question: MultiQuestion, first: [Int] = []) {
+    private mutating func send(_ actor: Int, _ question: MultiQuestion, first: [Int] = []) {
         if question.lists { actors[actor].hasListed = true }
         let leaves = leaving(actor, question, first: first)
         let one = actors[actor]
@@ -187,8 +187,8 @@ extension MultiWorld {
     }
 
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
-        if let inquiry = Inquiry(action) {
-            return join(actor, inquiry, in: queue) ? () : ask(actor, .inquiry(queue, inquiry))
+        if let operation = Inquiry(action) {
+            return join(actor, operation, in: queue) ? () : send(actor, .operation(queue, operation))
         }
         switch action {
         case .grant(let own):
@@ -198,7 +198,7 @@ extension MultiWorld {
             actors[actor].pauses.append(
                 (queue.map { .multi(.inQueue($0, .paused(step: step))) } ?? .queue(.paused(step: step)), pause))
         case .yield(let own):
-            // By the name alone, as those of one session tell each other.
+            // Identify the znode by name only, as the local handoff between contenders of one session does.
             for other in actors.indices where other != actor && actors[other].client == actors[actor].client {
                 switch actors[other].machine {
                 case .queue: post(other, .queue(.predecessorYielded(own.name)))
@@ -219,17 +219,17 @@ extension MultiWorld {
     private mutating func perform(_ action: MultiLockMachine.Action, _ actor: Int) {
         let paths = actors[actor].paths
         switch action {
-        case .create(let uuid): ask(actor, .ofGroup(.create(uuid: uuid)))
-        case .list(let step): for queue in paths.indices { ask(actor, .ofGroup(.list(step: step, queue: queue))) }
+        case .create(let uuid): send(actor, .ofGroup(.create(uuid: uuid)))
+        case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
         case .look: break
         case .makeParents(let step):
-            for queue in paths.indices { ask(actor, .ofGroup(.makeParent(step: step, queue: queue))) }
-        case .identify(let node, let step): ask(actor, .ofGroup(.identify(node, step: step)))
-        case .flush(let step): ask(actor, .ofGroup(.flush(step: step)))
-        case .prove(let nodes, let step): ask(actor, .ofGroup(.prove(nodes, step: step)))
+            for queue in paths.indices { send(actor, .ofGroup(.makeParent(step: step, queue: queue))) }
+        case .identify(let node, let step): send(actor, .ofGroup(.identify(node, step: step)))
+        case .flush(let step): send(actor, .ofGroup(.flush(step: step)))
+        case .prove(let nodes, let step): send(actor, .ofGroup(.prove(nodes, step: step)))
         case .removeAll(let nodes, let recording, let first):
-            ask(actor, .ofGroup(.removeAll(nodes, recording: recording)), first: first)
-        case .remove(let node): ask(actor, .ofGroup(.remove(node)))
+            send(actor, .ofGroup(.removeAll(nodes, recording: recording)), first: first)
+        case .remove(let node): send(actor, .ofGroup(.remove(node)))
         case .inQueue(let queue, let action): perform(action, actor, in: queue)
         case .pause(let pause, let step): actors[actor].pauses.append((.multi(.paused(step: step)), pause))
         case .grant(let nodes, let czxid):
@@ -247,7 +247,7 @@ extension MultiWorld {
         let number = actors[actor].contestant
         (actors[actor].isHolding, actors[actor].nodes, actors[actor].czxid) = (true, nodes, czxid)
         actors[actor].session = clients[actors[actor].client].session
-        judge(actor)
+        checkGrant(actor)
         if !actors[actor].hasListed {
             grantsWithoutList += 1
             if actors[actor].paths.count > 1 { groupGrantsWithoutList += 1 }
@@ -259,13 +259,13 @@ extension MultiWorld {
         contestants[number].isInBody = true
         bodies += 1
         if contestant.paths.count > 1 { groupBodies += 1 }
-        judgeCompany(of: number)
+        checkMutualExclusion(of: number)
     }
 
     private mutating func lost(_ actor: Int) {
         actors[actor].isLost = true
         contestants[actors[actor].contestant].isLost = true
-        // The body is cancelled, and ends in its own time; where there is none yet, there is nothing to wait for.
+        // A running body is cancelled and ends in a later step. If the body has not started, leave immediately.
         let number = actors[actor].contestant
         if !contestants[number].isInBody, !contestants[number].isLeaving { leave(number) }
     }
@@ -286,7 +286,7 @@ extension MultiWorld {
             ContenderName(String(node.name))?.belongs(to: World.uuid(actor, entry: actors[actor].entry)) == true
                 && tree.nodes[node]?.stat.ephemeralOwner == client.session && !client.isExpired
         }
-        if !left.isEmpty { find(.leftover, "a\(actor) has ended, and \(left) are still there") }
+        if !left.isEmpty { find(.leftover, "a\(actor) has ended, and \(left) still exist") }
         let number = actors[actor].contestant
         guard contestants[number].actors.allSatisfy({ actors[$0].isOver }) else { return }
         if contestants[number].isInBody, !contestants[number].isLost {
@@ -296,18 +296,22 @@ extension MultiWorld {
         contestants[number].actors = []
     }
 
-    // MARK: What is right
+    // MARK: Invariants
 
-    private func isSpoilt(_ actor: Int) -> Bool { actors[actor].nodes.contains { deletedByHand.contains($0) } }
+    private func hasExternallyDeletedNode(_ actor: Int) -> Bool {
+        actors[actor].nodes.contains { deletedByHand.contains($0) }
+    }
 
-    private mutating func judge(_ actor: Int) {
+    private mutating func checkGrant(_ actor: Int) {
         let one = actors[actor]
         guard clients[one.client].leaseIsValid else { return find(.exclusion, "a\(actor) is granted without a lease") }
-        // It cannot know yet, and will be told in a moment.
-        guard !isSpoilt(actor) else { return }
+        // The contender cannot know yet that its znode was deleted, and will be notified shortly.
+        guard !hasExternallyDeletedNode(actor) else { return }
         for (path, node) in zip(one.paths, one.nodes) {
             if tree.nodes[node]?.stat.czxid != one.czxid {
-                find(.allOrNothing, "\(one.title) is granted \(one.czxid) without \(node) of that number")
+                find(
+                    .allOrNothing,
+                    "\(one.title) is granted token \(one.czxid), but \(node) does not exist with that czxid")
             }
             if let last = tokens[path], last >= one.czxid {
                 find(.token, "\(one.title) is granted token \(one.czxid) after \(last) on \(path)")
@@ -316,18 +320,18 @@ extension MultiWorld {
         }
     }
 
-    /// It is in its body, and its lease says that it may.
-    private func believes(_ number: Int) -> Bool {
+    /// Returns whether the contender is running its body under a valid lease.
+    private func holdsValidLease(_ number: Int) -> Bool {
         let contestant = contestants[number]
         let client = clients[contestant.client]
         return contestant.isInBody && !contestant.isLost && client.leaseIsValid
-            && contestant.actors.allSatisfy { actors[$0].session == client.session && !isSpoilt($0) }
+            && contestant.actors.allSatisfy { actors[$0].session == client.session && !hasExternallyDeletedNode($0) }
     }
 
-    private mutating func judgeCompany(of number: Int) {
-        guard believes(number) else { return }
+    private mutating func checkMutualExclusion(of number: Int) {
+        guard holdsValidLease(number) else { return }
         let own = Set(contestants[number].paths)
-        for other in contestants.indices where other != number && believes(other) {
+        for other in contestants.indices where other != number && holdsValidLease(other) {
             let common = own.intersection(contestants[other].paths)
             if !common.isEmpty { find(.exclusion, "c\(number) and c\(other) are both in their bodies with \(common)") }
         }

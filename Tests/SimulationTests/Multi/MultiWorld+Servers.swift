@@ -3,7 +3,7 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// A write in the leader's log, and whose server answers it when it applies it.
+/// A write in the leader's log. `origin` is the client whose server sends the response after applying the write.
 struct MultiLogged {
     var change: LoggedChange
     var origin: Int?
@@ -12,9 +12,9 @@ struct MultiLogged {
 /// The server that a client is connected to.
 struct MultiServer {
     var tree = DataTree()
-    /// How much of the log it has applied.
+    /// The number of log entries that the server has applied.
     var applied = 0
-    /// What it was asked and has not answered, in order: a read waits for the writes before it.
+    /// Requests that have no response yet, in arrival order. A read waits for the writes ahead of it.
     var pending: [MultiAsk] = []
     var watches = ServerWatches()
 }
@@ -35,7 +35,7 @@ extension MultiWorld {
         log.append(MultiLogged(change: logged, origin: origin))
     }
 
-    private mutating func commit(_ ask: MultiAsk, of client: Int, origin: Int?) {
+    private mutating func commit(_ clientRequest: MultiAsk, of client: Int, origin: Int?) {
         guard !clients[client].isExpired else {
             zxid += 1
             let refusal = TreeChange.refusal(.server(.sessionExpired))
@@ -43,18 +43,19 @@ extension MultiWorld {
                 MultiLogged(change: LoggedChange(zxid: zxid, time: 0, session: 0, change: refusal), origin: origin))
             return
         }
-        write(ask.request, session: clients[client].session, origin: origin, identities: identities(of: client))
+        write(
+            clientRequest.request, session: clients[client].session, origin: origin, identities: identities(of: client))
     }
 
-    /// Each client is somebody else.
+    /// Each client authenticates with a different identity.
     private func identities(of client: Int) -> [Identity] { [Identity(scheme: "digest", id: "\(client)")] }
 
     mutating func straggle(_ client: Int) {
-        let ask = clients[client].stragglers.removeFirst()
-        commit(ask, of: client, origin: nil)
+        let clientRequest = clients[client].stragglers.removeFirst()
+        commit(clientRequest, of: client, origin: nil)
     }
 
-    /// Forgets what all servers have applied.
+    /// Discards the log entries that all servers have applied.
     mutating func trim() {
         guard let least = servers.map(\.applied).min(), least > 0 else { return }
         log.removeFirst(least)
@@ -63,33 +64,35 @@ extension MultiWorld {
 
     // MARK: A client's server
 
-    /// The next request arrives at the client's server. A write is forwarded at once, whatever is ahead of it.
+    /// Delivers the client's next request to its server. A write is forwarded to the leader immediately, even if
+    /// earlier requests are pending.
     mutating func serve(_ client: Int) {
-        let ask = clients[client].toServer.removeFirst()
-        servers[client].pending.append(ask)
-        if ask.request.isWrite { commit(ask, of: client, origin: client) }
-        answerReads(client)
+        let clientRequest = clients[client].toServer.removeFirst()
+        servers[client].pending.append(clientRequest)
+        if clientRequest.request.isWrite { commit(clientRequest, of: client, origin: client) }
+        respondToReads(client)
     }
 
     mutating func apply(_ client: Int) {
         let logged = log[servers[client].applied]
         servers[client].applied += 1
-        let (result, news) = servers[client].tree.apply(logged.change)
-        for news in news {
-            for told in servers[client].watches.fire(news) where told.connection == clients[client].connection {
-                guard clients[client].isConnected, AccessControl.allows(told.acl, .read, identities(of: client)) else {
+        let (result, notifications) = servers[client].tree.apply(logged.change)
+        for notification in notifications {
+            for fired in servers[client].watches.fire(notification) where fired.connection == clients[client].connection
+            {
+                guard clients[client].isConnected, AccessControl.allows(fired.acl, .read, identities(of: client)) else {
                     continue
                 }
-                clients[client].toClient.append(.event(told.event))
+                clients[client].toClient.append(.event(fired.event))
             }
         }
         if case .closeSession = logged.change.change, logged.change.session == clients[client].session {
             return clients[client].isConnected ? lose(client) : ()
         }
         guard logged.origin == client, clients[client].isConnected else { return }
-        let ask = servers[client].pending.removeFirst()
-        clients[client].toClient.append(.answer(ask, result, zxid: logged.change.zxid))
-        answerReads(client)
+        let clientRequest = servers[client].pending.removeFirst()
+        clients[client].toClient.append(.answer(clientRequest, result, zxid: logged.change.zxid))
+        respondToReads(client)
     }
 
     mutating func catchUp(_ client: Int) {
@@ -99,14 +102,14 @@ extension MultiWorld {
         }
     }
 
-    private mutating func answerReads(_ client: Int) {
-        while let ask = servers[client].pending.first, !ask.request.isWrite {
+    private mutating func respondToReads(_ client: Int) {
+        while let clientRequest = servers[client].pending.first, !clientRequest.request.isWrite {
             servers[client].pending.removeFirst()
-            let result = servers[client].tree.read(ask.request, identities: identities(of: client))
+            let result = servers[client].tree.read(clientRequest.request, identities: identities(of: client))
             let isFound = if case .success = result { true } else { false }
-            servers[client].watches.add(ask.request, for: clients[client].connection, found: isFound)
+            servers[client].watches.add(clientRequest.request, for: clients[client].connection, found: isFound)
             let zxid = servers[client].tree.lastZxid
-            clients[client].toClient.append(.answer(ask, result, zxid: zxid))
+            clients[client].toClient.append(.answer(clientRequest, result, zxid: zxid))
         }
     }
 }

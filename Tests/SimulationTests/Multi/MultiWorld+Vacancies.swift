@@ -2,13 +2,13 @@
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// The queues that a client has had to itself, as `Session`, `Contender` and `MultiLockDriver` deal with them; see `Vacancy`.
+/// Models how `Session`, `Contender` and `MultiLockDriver` use `UncontendedFastPath`.
 extension MultiWorld {
     private mutating func change<Value>(_ client: Int, _ path: NodePath, _ body: (inout Vacancy) -> Value) -> Value {
         body(&clients[client].vacancies[path, default: Vacancy(setting.vacancy ?? Vacancy.Rules())])
     }
 
-    /// Whether to save the listings.
+    /// Returns whether the attempt takes the fast path and skips listing its queues.
     mutating func countsOnVacancy(_ actor: Int) -> Bool {
         guard setting.vacancy != nil else { return false }
         let (client, paths) = (actors[actor].client, actors[actor].paths)
@@ -17,28 +17,30 @@ extension MultiWorld {
         return true
     }
 
-    /// What an answer says of the queues. Says whether nobody is ahead of new nodes.
-    mutating func noteVacancies(_ client: Int, _ ask: MultiAsk, _ result: Result<Reply, Refusal>) -> Bool {
+    /// Updates the fast-path state from a response. Returns whether the newly created znodes are known to be first in
+    /// their queues.
+    mutating func noteVacancies(_ client: Int, _ clientRequest: MultiAsk, _ result: Result<Reply, Refusal>) -> Bool {
         guard setting.vacancy != nil else { return false }
-        let paths = actors[ask.actor].paths
-        switch (ask.question, result) {
+        let paths = actors[clientRequest.actor].paths
+        switch (clientRequest.question, result) {
         case (.watchParent(let path, let attempt), _):
-            clients[client].watches.add(.init(inquiry: .watchParent(attempt: attempt)), for: ask.request, result)
+            clients[client].watches.add(
+                .init(operation: .watchParent(attempt: attempt)), for: clientRequest.request, result)
             let isThere = if case .success = result { true } else { false }
             change(client, path) { isThere ? $0.watchIsSet(attempt) : $0.watchIsOver(attempt) }
-        case (.inquiry(nil, .ofMachine(.create)), .success(.created(let node, _))):
-            return hasMade(client, [String(node.name)], paths, isGroup: false)
+        case (.operation(nil, .ofMachine(.create)), .success(.created(let node, _))):
+            return recordCreate(client, [String(node.name)], paths, isGroup: false)
         case (.ofGroup(.create), .success(let reply)):
             guard let entered = MultiLockMachine.Entered(reply, count: paths.count) else { return false }
-            return hasMade(client, entered.names, paths, isGroup: true)
-        case (.inquiry(nil, .ofMachine(.delete)), .success), (.ofGroup(.removeAll), .success):
-            for place in ask.leaves { left(client, place, ask) }
+            return recordCreate(client, entered.names, paths, isGroup: true)
+        case (.operation(nil, .ofMachine(.delete)), .success), (.ofGroup(.removeAll), .success):
+            for place in clientRequest.leaves { recordDelete(client, place, clientRequest) }
         default: break
         }
         return false
     }
 
-    private mutating func hasMade(_ client: Int, _ names: [String], _ paths: [NodePath], isGroup: Bool) -> Bool {
+    private mutating func recordCreate(_ client: Int, _ names: [String], _ paths: [NodePath], isGroup: Bool) -> Bool {
         var isFirst = true
         for (queue, name) in names.enumerated() {
             guard let place = MultiAsk.Place(name, of: queue, paths, isGroup: isGroup) else { return false }
@@ -47,13 +49,14 @@ extension MultiWorld {
         return isFirst
     }
 
-    /// What is about to be left, of all that a question would remove: where nobody was ahead.
+    /// Records that `question` is about to delete znodes, and returns the positions of those that were first in their
+    /// queues.
     mutating func leaving(_ actor: Int, _ question: MultiQuestion, first: [Int]) -> [MultiAsk.Place] {
         guard setting.vacancy != nil else { return [] }
         let paths = actors[actor].paths
         var places: [MultiAsk.Place?] = []
         switch (question, actors[actor].machine) {
-        case (.inquiry(nil, .ofMachine(.delete(let name, _))), .queue(let machine))
+        case (.operation(nil, .ofMachine(.delete(let name, _))), .queue(let machine))
         where machine.firstNode?.string == name:
             places = [MultiAsk.Place(name, of: 0, paths, isGroup: false)]
         case (.ofGroup(.removeAll(let nodes, _)), _):
@@ -66,13 +69,16 @@ extension MultiWorld {
         return known
     }
 
-    private mutating func left(_ client: Int, _ place: MultiAsk.Place, _ ask: MultiAsk) {
+    private mutating func recordDelete(_ client: Int, _ place: MultiAsk.Place, _ clientRequest: MultiAsk) {
         let attempt = change(client, place.path) { vacancy -> Int? in
             vacancy.left(place.last)
             return vacancy.wantsWatch()
         }
         guard let attempt else { return }
         let question = MultiQuestion.watchParent(place.path, attempt: attempt)
-        submit(MultiAsk(actor: ask.actor, entry: ask.entry, question: question, request: question.request([])), client)
+        submit(
+            MultiAsk(
+                actor: clientRequest.actor, entry: clientRequest.entry, question: question,
+                request: question.request([])), client)
     }
 }

@@ -3,42 +3,45 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// Locks that some take several of at once and others one by one: a leader's tree, a server for each client that applies its log as late as it
-/// likes, connections that break, sessions that expire, nodes that are deleted by hand. The contenders run the production machines.
+/// Simulates contenders that acquire several locks atomically alongside contenders that acquire a single lock. All of
+/// them run the production state machines.
 ///
-/// There is no clock: of all that may happen next, the seed picks one. As in ``SmallWorld`` a lease is a mere flag that is down before its
-/// session expires.
+/// The model has a leader's data tree and one server per client, which applies the leader's log after an arbitrary
+/// delay. Connections can break, sessions can expire and znodes can be deleted externally.
+///
+/// There is no clock: the seed selects the next step from all enabled steps. As in ``SmallWorld``, a lease is a flag
+/// that is cleared before its session expires.
 struct MultiWorld {
     struct Setting: Sendable {
         var paths = 3
         var clients = 3
-        /// Those who want several locks at once, and those who want one.
+        /// The number of multi-lock contenders (`groups`) and single-lock contenders (`singles`).
         var groups = 3
         var singles = 2
-        /// In percent: how often nobody comes although there is one who could.
+        /// The percentage of steps in which idle contenders are prevented from starting a new round.
         var rest = 0
-        /// How often each of them comes.
+        /// The number of acquisition rounds per contender.
         var rounds = 2
         var breaks = 0
         var expiries = 0
         var givingUp = 0
         var deletions = 0
         var reapings = 0
-        /// How many writes a server may be behind.
+        /// The maximum number of writes by which a server can lag behind the leader.
         var lag = 3
-        /// In percent: how many of those who want several take them only if all are free.
+        /// The percentage of multi-lock contenders that acquire their locks only if all are available.
         var unwilling = 0
-        /// The contenders' znodes may be read by their own clients alone.
+        /// Whether contender znodes are readable only by the client that created them.
         var isPrivate = false
-        /// The clients save the listings where they are known to be alone.
+        /// If set, clients skip listing the queues that they know to be uncontended.
         var vacancy: Vacancy.Rules?
-        /// Left out: what the freedom from deadlock rests on.
+        /// Injected bugs that break deadlock freedom.
         var rules = MultiLockRules.sound
         var takesOneFirst = false
-        var kinds = Set(Verdict.Kind.allCases)
+        var kinds = Set(Violation.Kind.allCases)
     }
 
-    struct Verdict: Hashable, Sendable, CustomStringConvertible {
+    struct Violation: Hashable, Sendable, CustomStringConvertible {
         enum Kind: Hashable, Sendable, CaseIterable { case deadlock, exclusion, allOrNothing, token, leftover, failure }
 
         var kind: Kind
@@ -52,14 +55,14 @@ struct MultiWorld {
         case cut(Int), lapse(Int), expire(Int), giveUp(Int), delete(NodePath), reap(NodePath)
     }
 
-    /// Somebody who comes for locks, round after round.
+    /// A caller that acquires the same locks in every round.
     struct Contestant {
         var client: Int
         var paths: [NodePath]
         var rounds: Int
-        /// One after the other; just one, unless a rule is left out.
+        /// The groups of locks to acquire in sequence. There is only one stage unless a bug is injected.
         var stages: [[NodePath]] = []
-        /// One for each stage that has begun.
+        /// One attempt for each stage that has started.
         var actors: [Int] = []
         var isInBody = false
         var isLost = false
@@ -84,17 +87,17 @@ struct MultiWorld {
     var tokens: [NodePath: Int64] = [:]
     var bodies = 0
     var groupBodies = 0
-    /// To who has not asked who else is there.
+    /// The number of grants to contenders that did not list the queue.
     var grantsWithoutList = 0
-    /// Watches that nobody had to ask for.
+    /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
     var groupGrantsWithoutList = 0
-    /// How often something went wrong.
+    /// The number of faults injected.
     var struck = 0
-    var verdict: Verdict?
+    var violation: Violation?
     var lastConnection = 0
-    /// For the trace of a run that is repeated.
-    var story: [String]?
+    /// The trace, which is recorded only when a run is replayed.
+    var trace: [String]?
 
     init(_ setting: Setting, seed: UInt64) {
         self.setting = setting
@@ -107,18 +110,18 @@ struct MultiWorld {
         for number in 0..<setting.groups + setting.singles {
             let isGroup = number < setting.groups
             var contestant = Contestant(client: random.below(setting.clients), paths: [], rounds: setting.rounds)
-            contestant.paths = isGroup ? somePaths() : [paths[random.below(paths.count)]]
+            contestant.paths = isGroup ? randomPaths() : [paths[random.below(paths.count)]]
             contestant.isUnwilling = isGroup && random.chance(setting.unwilling)
             contestants.append(contestant)
         }
-        // Some are there, some have to be made.
+        // Create about half of the lock paths in advance. Contenders must create the others.
         for path in paths where random.chance(50) {
             write(.create(path, data: ParentData.empty, mode: .persistent, acl: [.open]), session: 0, origin: nil)
         }
     }
 
-    /// Two or more, in a random order.
-    private mutating func somePaths() -> [NodePath] {
+    /// Returns two or more lock paths in random order.
+    private mutating func randomPaths() -> [NodePath] {
         var rest = paths
         var some: [NodePath] = []
         let count = min(paths.count, 2 + random.below(paths.count - 1))
@@ -130,8 +133,8 @@ struct MultiWorld {
 
     mutating func run() {
         var left = 60_000
-        while verdict == nil {
-            let steps = stepsOfTheMoment
+        while violation == nil {
+            let steps = candidateSteps
             let faults = random.chance(2) ? faults : []
             guard let step = random.element(of: faults.isEmpty ? steps : faults) else { break }
             take(step)
@@ -139,16 +142,16 @@ struct MultiWorld {
             left -= 1
             guard left == 0 else { continue }
             let unfinished = unfinished
-            find(.deadlock, "no end after 60,000 steps: \(unfinished)")
+            find(.deadlock, "not finished after 60,000 steps: \(unfinished)")
         }
-        guard verdict == nil else { return }
+        guard violation == nil else { return }
         let unfinished = unfinished
         if !unfinished.isEmpty { return find(.deadlock, unfinished) }
         let nodes = contenders
-        if !nodes.isEmpty { find(.leftover, "left at the end: \(nodes)") }
+        if !nodes.isEmpty { find(.leftover, "znodes left behind: \(nodes)") }
     }
 
-    /// All contenders' nodes as the leader has them.
+    /// All contender znodes in the leader's tree.
     var contenders: [NodePath] {
         tree.nodes.keys.filter { ContenderName(String($0.name)) != nil }.sorted { $0.string < $1.string }
     }
@@ -161,9 +164,9 @@ struct MultiWorld {
             }.joined(separator: "; ")
     }
 
-    // MARK: What may happen
+    // MARK: Enabled steps
 
-    private var stepsOfTheMoment: [Step] {
+    private var candidateSteps: [Step] {
         mutating get {
             let steps = steps
             guard setting.rest > 0, random.chance(setting.rest) else { return steps }
@@ -180,7 +183,7 @@ struct MultiWorld {
         }
         for (number, actor) in actors.enumerated() where !actor.isOver {
             for (index, pause) in actor.pauses.enumerated() {
-                // Long enough for stragglers to be gone.
+                // This pause is long enough to outlast any writes still in flight from a lost connection.
                 if pause.pause == .untilStragglersAreGone, !clients[actor.client].stragglers.isEmpty { continue }
                 steps.append(.pause(number, index))
             }
@@ -197,7 +200,7 @@ struct MultiWorld {
         return steps
     }
 
-    /// What goes wrong, as far as the budget allows it still.
+    /// The faults that can occur now within the remaining budget.
     private var faults: [Step] {
         var steps: [Step] = []
         let mayWrite = log.count < setting.lag
@@ -220,7 +223,7 @@ struct MultiWorld {
     }
 
     private mutating func take(_ step: Step) {
-        story?.append("* \(step)")
+        trace?.append("* \(step)")
         switch step {
         case .enter(let number): begin(number)
         case .endBody(let number): endBody(number)
@@ -256,12 +259,12 @@ struct MultiWorld {
         trim()
     }
 
-    mutating func find(_ kind: Verdict.Kind, _ text: @autoclosure () -> String) {
-        guard verdict == nil, setting.kinds.contains(kind) else { return }
-        verdict = Verdict(kind: kind, text: text())
+    mutating func find(_ kind: Violation.Kind, _ text: @autoclosure () -> String) {
+        guard violation == nil, setting.kinds.contains(kind) else { return }
+        violation = Violation(kind: kind, text: text())
     }
 
     mutating func note(_ text: @autoclosure () -> String) {
-        if story != nil { story?.append("  " + text()) }
+        if trace != nil { trace?.append("  " + text()) }
     }
 }

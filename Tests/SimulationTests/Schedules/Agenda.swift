@@ -1,4 +1,4 @@
-/// What is due when. What is due at the same time happens in the order in which it was entered.
+/// A priority queue of items ordered by due time. Items that are due at the same time keep their insertion order.
 struct Agenda<Item> {
     private var heap: [(due: Int64, number: UInt64, item: Item)] = []
     private var lastNumber: UInt64 = 0

@@ -1,8 +1,8 @@
-/// Many schedules, several at a time, in the background.
+/// Runs many schedules in parallel on background threads.
 struct Campaign: Sendable {
     struct Failure: Sendable {
         var seed: UInt64
-        var verdicts: [String]
+        var violations: [String]
     }
 
     struct Tally: Sendable {
@@ -10,7 +10,7 @@ struct Campaign: Sendable {
         var grants = 0
         var grantsWithoutList = 0
         var watchesJoined = 0
-        /// Ended ahead of their time.
+        /// The number of schedules that ended early because a provisional lease did not survive a stall.
         var beyondPromise = 0
         var sessionsEnded = 0
         var failures: [Failure] = []
@@ -35,37 +35,37 @@ struct Campaign: Sendable {
         await Background.run {
             let firsts = (0..<UInt64(Background.threads)).map { seeds.lowerBound + $0 }
             var sum = Tally()
-            for tally in Background.map(firsts, { run(from: $0, to: seeds.upperBound) }) { sum.add(tally) }
+            for summary in Background.map(firsts, { run(from: $0, to: seeds.upperBound) }) { sum.add(summary) }
             sum.failures.sort { $0.seed < $1.seed }
             return sum
         }
     }
 
     private func run(from first: UInt64, to end: UInt64) -> Tally {
-        var tally = Tally()
+        var summary = Tally()
         for seed in stride(from: first, to: end, by: Background.threads) {
             if let end = self.end, ContinuousClock.now > end { break }
             var world = World(setting(seed), seed: seed, rules: rules)
             world.run()
-            tally.schedules += 1
-            tally.grants += world.judge.grants
-            tally.grantsWithoutList += world.judge.grantsWithoutList
-            tally.watchesJoined += world.judge.watchesJoined
-            if world.judge.isBeyondPromise { tally.beyondPromise += 1 }
-            tally.sessionsEnded += world.judge.sessionsEnded
-            guard !world.judge.verdicts.isEmpty else { continue }
-            tally.failures.append(Failure(seed: seed, verdicts: world.judge.verdicts))
+            summary.schedules += 1
+            summary.grants += world.judge.grants
+            summary.grantsWithoutList += world.judge.grantsWithoutList
+            summary.watchesJoined += world.judge.watchesJoined
+            if world.judge.isBeyondPromise { summary.beyondPromise += 1 }
+            summary.sessionsEnded += world.judge.sessionsEnded
+            guard !world.judge.violations.isEmpty else { continue }
+            summary.failures.append(Failure(seed: seed, violations: world.judge.violations))
             if stopsAtFirst { break }
         }
-        return tally
+        return summary
     }
 
-    /// The whole story of one schedule, for a reader.
-    func story(seed: UInt64) async -> String {
+    /// Replays one schedule and returns its human-readable trace.
+    func trace(seed: UInt64) async -> String {
         await Background.run {
             var world = World(setting(seed), seed: seed, rules: rules, isTracing: true)
             world.run()
-            return (world.trace.text + world.judge.verdicts.map { "VIOLATION: \($0)" }).joined(separator: "\n")
+            return (world.trace.text + world.judge.violations.map { "VIOLATION: \($0)" }).joined(separator: "\n")
         }
     }
 }

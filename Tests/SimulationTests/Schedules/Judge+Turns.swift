@@ -3,11 +3,13 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 extension QueueMachine {
-    /// What whoever holds goes by: one that has asked to become a reader writes no more, whether or not it has its answer.
+    /// The claim that a holder acts under. A writer stops writing as soon as it requests a downgrade, even before the
+    /// response arrives.
     var promise: Claim { replacement == nil ? policy.claim : .read }
 }
 
-/// Who may hold together with whom, as the recipes promise it: said here once more, apart from the production code.
+/// The recipes' rules for which contenders may hold the lock together, implemented independently of the production
+/// code.
 extension World {
     func mayHoldTogether(_ numbers: [Int]) -> Bool {
         guard numbers.count > 1 else { return true }
@@ -23,7 +25,7 @@ extension World {
         if case .permits(let count) = claim { count } else { 0 }
     }
 
-    /// One of those ahead that a contender of that policy must not hold beside; `nil`: there is none.
+    /// Returns a contender in `ahead` that conflicts with `policy`, or `nil` if there is none.
     func inTheWay(of policy: QueuePolicy, _ ahead: some Collection<ContenderName>) -> ContenderName? {
         switch policy.claim {
         case .exclusive, .write: return ahead.first
@@ -34,7 +36,7 @@ extension World {
         }
     }
 
-    /// What is free is given to whoever is first in line for it, soon.
+    /// Checks that a waiter is granted the lock promptly once no contender ahead of it conflicts with it.
     mutating func judgeTurns() {
         guard let latest = setting.latestGrant else { return }
         var current: [String: Int64] = [:]
@@ -49,7 +51,8 @@ extension World {
             let since = judge.turnSince[name.string] ?? now
             current[name.string] = since
             if now - since > latest {
-                judge.find("it is the turn of c\(contender.number) since \(since) ms, and at \(now) ms it still waits")
+                judge.find(
+                    "c\(contender.number) has been eligible since \(since) ms, but is still waiting at \(now) ms")
             }
         }
         judge.turnSince = current

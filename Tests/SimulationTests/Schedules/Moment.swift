@@ -6,7 +6,7 @@ struct Moment: InstantProtocol, Hashable {
 
     func advanced(by duration: Duration) -> Moment {
         let (seconds, attoseconds) = duration.components
-        // Towards the past: what is valid for a part of a millisecond is not valid.
+        // Round down, because a lease that covers only part of a millisecond does not count as valid for it.
         return Moment(milliseconds + seconds * 1000 + attoseconds / 1_000_000_000_000_000 - (attoseconds < 0 ? 1 : 0))
     }
 

@@ -2,7 +2,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// A rule that is left out, and the kind of schedule in which that is to show.
+/// A bug to inject, together with the kind of schedule that is expected to expose it.
 enum Mutation: String, CaseIterable, Sendable {
     case confirmedLeaseFromOneWrite
     case replyTimeInsteadOfStart
@@ -74,8 +74,9 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.pingLateness = 0...setting.timeout * 3 / 10
         case .replyTimeInsteadOfStart:
             setting = .leases(seed: seed)
-            // A member is cut off, and answers of before go on arriving: by the time of their arrival the session seems to be alive.
-            // Where the tick is not known, the allowances are larger, and cover answers that take up to T/3.
+            // A member is partitioned while earlier responses are still arriving, so their arrival times suggest that
+            // the session is alive. The tick must be known, because otherwise the allowances are larger and cover
+            // response delays of up to T/3.
             setting.tickIsKnown = true
             setting.answerLatency = setting.timeout * 7 / 20
             setting.chatter = 40
@@ -133,13 +134,13 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.hold = 300
             setting.latestGrant = 2000
         case .headWatchesOneHolder, .pokeOmitted:
-            // Long bodies, so that one more than is needed shows.
+            // Use long bodies so that a waiter that waits for one holder too many is detected.
             setting.recipe = .semaphore(permits: 3, most: 1)
             setting.hold = 4000
             setting.latestGrant = 2000
             setting.impatient = 0
         case .vacancyOfAnotherParent:
-            // News of the path is late.
+            // Delay the watch events for the lock path.
             setting = .alone(reapings: 5)
             setting.freezes = 200
             setting.freezeLength = 600
@@ -160,7 +161,7 @@ enum Mutation: String, CaseIterable, Sendable {
         return setting
     }
 
-    /// One that shows it. A debug build tries no other.
+    /// A seed that exposes the bug. A debug build tries no other seed.
     var knownSeed: UInt64 {
         switch self {
         case .confirmedLeaseFromOneWrite: 88
@@ -181,7 +182,7 @@ enum Mutation: String, CaseIterable, Sendable {
 }
 
 extension Setting {
-    /// Two clients that come again and again, and mostly find nobody there.
+    /// Two clients that acquire the lock repeatedly, usually without contention.
     static func alone(reapings: Int64? = nil) -> Setting {
         var setting = Setting()
         setting.clients = 2
@@ -194,8 +195,8 @@ extension Setting {
         return setting
     }
 
-    /// What a lease rests on: sessions that are idle until they acquire, on members that are cut off; quick messages and short ticks, so
-    /// that nothing covers up what is late.
+    /// Stresses the assumptions behind a lease. Sessions are idle until they acquire the lock, and their servers get
+    /// partitioned. Fast messages and short ticks ensure that nothing masks the injected delays.
     static func leases(seed: UInt64) -> Setting {
         var setting = Setting()
         setting.excusesStalls = false

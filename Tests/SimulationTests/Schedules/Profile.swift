@@ -1,34 +1,35 @@
-/// What a schedule is about; the seed decides the rest.
+/// The kind of schedule to generate. The seed determines the details.
 enum Profile: String, CaseIterable, Sendable {
-    /// Nothing fails but patience.
+    /// Many contenders and no faults, but some waiters time out or are cancelled.
     case crowd
-    /// Connections break and fall silent.
+    /// Connections break or stop delivering messages.
     case network
-    /// A member is cut off, or steps down, or crashes; a deposed leader does not know it.
+    /// Members are partitioned, step down or crash. A deposed leader may be unaware that it was replaced.
     case ensemble
-    /// Everything at once, and pings and relays are a little late.
+    /// Network and ensemble faults combined, with slightly delayed pings and relays.
     case storm
-    /// Several contenders of one session.
+    /// Several contenders share a session.
     case shared
-    /// Others delete znodes, write into them, remove the lock's path.
+    /// An external client deletes or overwrites contender znodes and removes the lock path.
     case hands
-    /// Sequence numbers below zero, and through it.
+    /// Sequence numbers start below zero and pass through it.
     case wrap
-    /// Clients take their sessions for expired though they are not.
+    /// Clients treat their sessions as expired while the sessions are still alive.
     case abandoned
-    /// Readers and writers, some of whom become readers.
+    /// Readers and writers, some of which downgrade.
     case readers
-    /// A semaphore, of which some want several permits.
+    /// A semaphore, with some contenders requesting several permits.
     case permits
-    /// Clients that come again and again, and mostly find nobody there; the path is removed in between, and made again.
+    /// Clients acquire the lock repeatedly, usually without contention. The lock path is removed and recreated in
+    /// between.
     case alone
-    /// Some or all clients let nobody else read their contenders' znodes.
+    /// Some or all clients create contender znodes that other clients cannot read.
     case secretive
 
     func setting(seed: UInt64) -> Setting {
         var random = SplitMix(seed: seed ^ 0x5EED)
         var setting = Setting()
-        // Mostly a few, at times many.
+        // Usually a few contenders, occasionally many.
         setting.contenders = 3 + random.below(random.chance(10) ? 48 : 8)
         setting.clients = max(2, setting.contenders - random.below(3))
         setting.timeout = setting.tick * Int64(4 + random.below(4))
@@ -113,7 +114,8 @@ enum Profile: String, CaseIterable, Sendable {
 }
 
 extension Setting {
-    /// In one of three nothing fails, and what is free is given away soon; else all kinds of things go wrong.
+    /// Adds a mix of faults to two thirds of the schedules. The rest have no faults and instead check that grants are
+    /// prompt.
     fileprivate mutating func addFaults(_ random: inout SplitMix) {
         if random.chance(33) {
             latestGrant = 2000

@@ -1,89 +1,96 @@
-/// What a schedule is made of: how many, how slow, and what goes wrong how often. Times in milliseconds.
+/// The parameters of a schedule: participants, delays and fault rates. All times are in milliseconds.
 struct Setting: Hashable, Sendable {
     enum Recipe: Hashable, Sendable {
         case mutex
-        /// How many of a hundred write, and how many of those become readers.
+        /// The percentage of contenders that are writers, and the percentage of writers that downgrade.
         case readWrite(writers: Int, downgrades: Int)
-        /// So many permits, of which each contender wants some, up to `most`.
+        /// A semaphore with `permits` permits, where each contender requests between 1 and `most`.
         case semaphore(permits: Int, most: Int)
     }
 
     var members = 3
     var tick: Int64 = 500
-    /// For how many ticks leader and followers do without each other's word.
+    /// The number of ticks for which the leader and its followers tolerate silence from each other.
     var syncLimit: Int64 = 10
     /// The session timeout.
     var timeout: Int64 = 2000
     var clients = 3
-    /// How many of them let nobody else read their contenders' znodes.
+    /// The number of clients whose contender znodes other clients cannot read.
     var privateClients = 0
-    /// Several of them may share a client, and so a session.
+    /// The number of contenders. Several of them may share a client, and therefore a session.
     var contenders = 3
-    /// How long the faults go on; what comes then has to come to an end.
+    /// How long faults are injected. After that, all contenders must finish.
     var length: Int64 = 20_000
 
     var clientDelay: ClosedRange<Int64> = 1...20
-    /// How long each answer is on its way back to the client, many at a time; `nil`: as on the way there.
+    /// The latency of each response to a client. Many responses can be in flight at a time. If `nil`, responses have
+    /// the same delay as requests.
     var answerLatency: Int64?
     var memberDelay: ClosedRange<Int64> = 1...20
-    /// How long a client goes without a connection at most; `nil`: a twentieth of the timeout.
+    /// The maximum delay before a client reconnects. If `nil`, it is 1/20 of the session timeout.
     var reconnectDelay: Int64?
-    /// The mean time between two other requests of a client, and one in how many is a write.
+    /// The mean interval between a client's unrelated requests. One in `backgroundWriteRatio` of them is a write.
     var chatter: Int64?
     var chatterWrites = 8
-    /// How much later than it should the leader pings.
+    /// The extra delay of the leader's pings.
     var pingLateness: ClosedRange<Int64> = 0...0
-    /// How much later than the ping a follower tells the leader whom it has heard from.
+    /// The delay between a ping and the follower's report of its active sessions to the leader.
     var relayLateness: ClosedRange<Int64> = 0...0
 
-    /// The clients' lease clocks know the tick, and go by that.
+    /// Whether the clients' lease clocks are configured with the server's tick.
     var tickIsKnown = false
-    /// Begin only under a lease that two proofs confirm.
+    /// Whether the lock is granted only under a lease that two quorum writes have confirmed.
     var confirmed = false
 
     var arrival: Int64 = 1000
-    /// The contenders of a client come one after the other, mostly at once, or after a while with this mean; `nil`: each in its own time.
+    /// If set, the contenders of a client start one after another, usually immediately and otherwise after a pause with
+    /// this mean. If `nil`, they start independently.
     var rest: Int64?
-    /// How often in a row a client has to have been alone before it counts on that; `nil`: as in production.
+    /// The number of consecutive uncontended acquisitions before a client uses the fast path. If `nil`, the production
+    /// default applies.
     var vacancyPatience: Int?
     var hold: Int64 = 600
-    /// In how many of a hundred the caller waits only so long, or not at all.
+    /// The percentage of callers that wait only for a limited time.
     var impatient = 25
+    /// The percentage of callers that do not wait at all.
     var unwilling = 8
     var patience: Int64 = 3000
 
-    /// How many of a hundred requests the server is too busy for.
+    /// The percentage of requests that the server rejects as throttled.
     var throttled = 0
 
-    // The mean time between two faults of a kind; `nil`: never.
+    // The mean interval between faults of each kind. `nil` disables the fault.
     var breaks: Int64?
-    /// A client's connection is silent for a while.
+    /// A client's connection temporarily stops delivering messages.
     var freezes: Int64?
     var freezeLength: Int64 = 1500
-    /// A member is cut off from the others.
+    /// A member is partitioned from the others.
     var partitions: Int64?
-    /// A provisional lease is held to its word only, which is silent about stalls.
+    /// Whether to tolerate a provisional lease that outlasts its session after a stall, a case that its guarantee
+    /// excludes.
     var excusesStalls = true
     var partitionLength: Int64 = 6000
-    /// No shorter than this. Those that are shorter than the members' patience end without anybody having left: a stall.
+    /// The minimum length of a partition. A partition shorter than the sync limit heals before any member leaves the
+    /// quorum, and is called a stall.
     var shortestPartition: Int64 = 0
     var crashes: Int64?
     var crashLength: Int64 = 2000
     /// The leader steps down, and another is elected.
     var elections: Int64?
-    /// The leader is cut off, and is slow to see that there is another by now.
+    /// The leader is partitioned and is slow to notice that a new leader has been elected.
     var depositions: Int64?
-    /// A client takes its session for expired, though it is not.
+    /// A client treats its session as expired while the session is still alive.
     var abandonments: Int64?
-    /// Somebody writes into a contender's znode.
+    /// An external client overwrites the data of a contender's znode.
     var scribbles: Int64?
-    /// Somebody deletes a contender's znode by hand.
+    /// An external client deletes a contender's znode.
     var deletions: Int64?
     /// The lock's path is removed whenever it is empty.
     var reapings: Int64?
-    /// What the contenders stand in line for.
+    /// The recipe that the contenders use.
     var recipe = Recipe.mutex
-    /// How late one may be granted what is free for it, where nothing fails; `nil`: not looked at.
+    /// The maximum delay before an eligible waiter is granted the lock, for schedules without faults. `nil` disables
+    /// the check.
     var latestGrant: Int64?
     /// The sequence number of the first contender.
     var firstSequence: Int32 = 0

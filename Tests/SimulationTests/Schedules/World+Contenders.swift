@@ -3,7 +3,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// A contender: the production machine, and what its driver and its user know.
+/// A simulated contender: the production state machine plus the state of its driver and its caller.
 struct Contestant {
     let number: Int
     let client: Int
@@ -12,25 +12,25 @@ struct Contestant {
     var isBusy = false
     var entry = 0
     var uuids: [String] = []
-    /// Told of the session's changes.
+    /// Whether the contender receives session state changes.
     var isObserving = false
     var hasArrived = false
-    /// It has, or will at its time.
+    /// Whether the contender has arrived or is scheduled to arrive.
     var isCalled = false
     var isAwaitingSession = false
-    /// Has asked who else is in the queue.
+    /// Whether the contender has listed the queue.
     var hasListed = false
     var own: QueueMachine.Own?
-    /// In which it was granted.
+    /// The session in which the lock was granted.
     var session: Int64 = 0
     var isInBody = false
     var isLost = false
     var hasEndedBody = false
-    /// By its own knowledge the body must not go on after this.
+    /// The exit reason that the machine has reported, if any.
     var departure: QueueMachine.Departure?
     var isOver = false
 
-    /// Whether it means to become a reader.
+    /// Whether the contender will downgrade to a read lock.
     var downgrades = false
 
     init(number: Int, client: Int, onlyIfAvailable: Bool, policy: QueuePolicy, rules: QueueRules) {
@@ -41,7 +41,7 @@ struct Contestant {
 }
 
 extension World {
-    // MARK: The user
+    // MARK: The caller
 
     mutating func arrive(_ number: Int) {
         contenders[number].hasArrived = true
@@ -51,15 +51,15 @@ extension World {
         enter(number)
     }
 
-    /// The next contender of the same client comes, if it is one at a time.
-    private mutating func callNext(after number: Int) {
+    /// Schedules the client's next contender, if its contenders run one after another.
+    private mutating func scheduleNextContender(after number: Int) {
         guard let rest = setting.rest,
             let next = contenders.indices.first(where: {
                 contenders[$0].client == contenders[number].client && !contenders[$0].isCalled
             })
         else { return }
         contenders[next].isCalled = true
-        // Most come at once: while the one before is still leaving.
+        // Most start immediately, while the previous contender is still leaving.
         agenda.add(.arrive(contender: next), at: now + (random.chance(60) ? 0 : random.waiting(mean: rest)))
     }
 
@@ -72,7 +72,7 @@ extension World {
 
     mutating func downgrade(_ number: Int) {
         guard contenders[number].isInBody, !contenders[number].isLost else { return }
-        note("c\(number) wants to be a reader")
+        note("c\(number) requests a downgrade")
         post(number, .downgrade)
     }
 
@@ -82,18 +82,18 @@ extension World {
         contenders[number].isInBody = false
         contenders[number].hasEndedBody = true
         post(number, .release)
-        callNext(after: number)
+        scheduleNextContender(after: number)
         agenda.add(.patienceEnded(contender: number), at: now + 1000)
     }
 
     // MARK: The lease
 
-    /// What a body is given to end in.
+    /// The time that a body has to stop before its lease expires.
     var stopMargin: Int64 { setting.timeout / 20 }
 
     func mayGrant(_ client: Int) -> Bool { clients[client].isValid(at: now + stopMargin, confirmed: setting.confirmed) }
 
-    /// Holders whose lease is about to end are told.
+    /// Notifies holders whose lease is about to expire.
     mutating func watchLeases() {
         for number in contenders.indices {
             guard contenders[number].isInBody, !contenders[number].isLost,
@@ -105,7 +105,7 @@ extension World {
 
     // MARK: The driver
 
-    /// `c<number>e<entry>` and zeros, all of which are digits of a UUID.
+    /// Returns `c<number>e<entry>a` padded with zeros. All of these characters are valid hexadecimal digits of a UUID.
     static func uuid(_ number: Int, entry: Int) -> String {
         let text = "c\(number)e\(entry)"
         return text + "a" + String(repeating: "0", count: 31 - text.count)
@@ -146,20 +146,20 @@ extension World {
         judgeAction(number, action)
         let client = contenders[number].client
         let entry = contenders[number].entry
-        if let inquiry = Inquiry(action) {
-            if inquiry.lists { contenders[number].hasListed = true }
-            if join(number, inquiry) { return }
+        if let operation = Inquiry(action) {
+            if operation.lists { contenders[number].hasListed = true }
+            if join(number, operation) { return }
             let request =
-                if case .ofMachine(.flush) = inquiry, rules.syncsForFlush { ServerRequest.sync } else {
-                    inquiry.request(
+                if case .ofMachine(.flush) = operation, rules.syncsForFlush { ServerRequest.sync } else {
+                    operation.request(
                         on: Self.path, contenders[number].machine.policy, acl: clients[client].acl)
                 }
-            if case .ofMachine(.replace(let name, _)) = inquiry, rules.downgradesInTwoSteps {
+            if case .ofMachine(.replace(let name, _)) = operation, rules.downgradesInTwoSteps {
                 let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
-                return submit(delete, for: .contender(number, entry: entry, inquiry), client)
+                return submit(delete, for: .contender(number, entry: entry, operation), client)
             }
-            let leaves = leaving(client, number, inquiry)
-            return submit(request, for: .contender(number, entry: entry, inquiry), client, leaves: leaves)
+            let leaves = leaving(client, number, operation)
+            return submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
         }
         switch action {
         case .grant(let own):
@@ -173,7 +173,7 @@ extension World {
         case .tellDowngrade(.success(let own)):
             contenders[number].own = own
         case .lose:
-            // The body is cancelled; it ends when it notices, and then the lock is released.
+            // The body is cancelled. It ends when it notices the cancellation, which releases the lock.
             contenders[number].isLost = true
             agenda.add(.bodyEnds(contender: number), at: now + random.within(0...stopMargin / 2))
         case .yield(let own):
@@ -192,7 +192,7 @@ extension World {
         case .end:
             contenders[number].isObserving = false
             contenders[number].isOver = true
-            if !contenders[number].hasEndedBody { callNext(after: number) }
+            if !contenders[number].hasEndedBody { scheduleNextContender(after: number) }
         default: break
         }
     }

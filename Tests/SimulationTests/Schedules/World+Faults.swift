@@ -3,7 +3,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// What goes wrong.
+/// Fault injection.
 extension World {
     mutating func plan(_ fault: Fault) {
         let mean: Int64? =
@@ -32,10 +32,10 @@ extension World {
         case .freeze:
             let number = random.below(clients.count)
             clients[number].frozenUntil = now + random.waiting(mean: setting.freezeLength)
-            note("client \(number) hears nothing until \(clients[number].frozenUntil)")
+            note("client \(number) receives nothing until \(clients[number].frozenUntil)")
         case .partition:
             guard model.cuts.isEmpty, let member = random.element(of: members) else { return }
-            note("member \(member.number) is cut off")
+            note("member \(member.number) is partitioned")
             model.isolate(member)
             let length = max(setting.shortestPartition, random.waiting(mean: setting.partitionLength))
             agenda.add(.heal(fault, member), at: now + length)
@@ -50,11 +50,11 @@ extension World {
             note("the leader \(leader.number) steps down")
             model.leave(leader)
         case .deposition:
-            // The others have noticed, by connections that ended; the leader has not.
+            // The followers notice their closed connections, but the leader does not.
             guard model.cuts.isEmpty, let leader = members.first(where: { model.members[$0]?.leadership != nil }) else {
                 return
             }
-            note("the leader \(leader.number) is cut off, and the others look for another")
+            note("the leader \(leader.number) is partitioned, and the other members start an election")
             model.isolate(leader)
             for member in members where member != leader { model.leave(member) }
             govern(again: false)
@@ -64,31 +64,31 @@ extension World {
             if clients[number].session != 0 { endSession(number) }
         case .scribble:
             guard let name = random.element(of: judge.contenderNames.keys.sorted()) else { return }
-            byHand(.set(Self.path.appending(unchecked: name), data: [1], version: nil))
+            sendExternally(.set(Self.path.appending(unchecked: name), data: [1], version: nil))
         case .deletion:
             guard let name = random.element(of: judge.contenderNames.keys.sorted()) else { return }
             judge.deletedByHand.insert(name)
-            byHand(.delete(Self.path.appending(unchecked: name), version: nil))
+            sendExternally(.delete(Self.path.appending(unchecked: name), version: nil))
         case .reaping:
-            // As a server does it: not one that has just been made, and that nobody has come to yet.
-            if judge.contenderNames.isEmpty, judge.hasHadChildren { byHand(.delete(Self.path, version: nil)) }
+            // Like a real server, do not remove a new container that has never had children.
+            if judge.contenderNames.isEmpty, judge.hasHadChildren { sendExternally(.delete(Self.path, version: nil)) }
         }
     }
 
     mutating func heal(_ fault: Fault, _ member: MemberID) {
         switch fault {
         case .partition:
-            note("all members reach each other again")
+            note("the partition heals")
             lastStall = now
             model.heal()
         case .crash:
-            note("member \(member.number) runs again")
+            note("member \(member.number) restarts")
             model.restart(member)
         default: break
         }
     }
 
-    /// Members without a leader look for one.
+    /// Makes members without a leader join one or start an election.
     mutating func govern() {
         govern(again: true)
     }
@@ -96,11 +96,11 @@ extension World {
     private mutating func govern(again: Bool) {
         if again { agenda.add(.govern, at: now + 100 + random.within(0...100)) }
         for member in model.members.keys.sorted() where model.members[member]?.role == .looking {
-            if !model.join(member), model.elect(member) { note("member \(member.number) leads") }
+            if !model.join(member), model.elect(member) { note("member \(member.number) becomes the leader") }
         }
     }
 
-    /// No more faults from now on.
+    /// Stops injecting faults and heals those in progress.
     mutating func calm() {
         note("no more faults")
         isQuiet = true
@@ -109,21 +109,21 @@ extension World {
         for number in clients.indices { clients[number].frozenUntil = 0 }
     }
 
-    /// A program that knows nothing of locks does something.
-    private mutating func byHand(_ request: ServerRequest) {
+    /// Sends a request from an external client that does not follow the lock protocol.
+    private mutating func sendExternally(_ request: ServerRequest) {
         guard let leader = model.members.keys.sorted().first(where: { model.members[$0]?.leadership != nil }),
-            let hand = model.open(with: leader)
+            let externalConnection = model.open(with: leader)
         else { return }
-        note("somebody wants \(request)")
-        model.send(.connect(session: 0, timeout: 2000, lastZxid: 0), on: hand)
-        hands[hand] = request
+        note("an external client sends \(request)")
+        model.send(.connect(session: 0, timeout: 2000, lastZxid: 0), on: externalConnection)
+        hands[externalConnection] = request
     }
 
-    /// What arrives for the program that knows nothing of locks.
-    mutating func receive(_ packet: ServerPacket, byHand hand: ConnectionID) {
-        guard case .connected = packet, let request = hands.removeValue(forKey: hand) else {
-            return model.breakConnection(hand)
+    /// Handles a packet addressed to an external client.
+    mutating func receive(_ packet: ServerPacket, byHand externalConnection: ConnectionID) {
+        guard case .connected = packet, let request = hands.removeValue(forKey: externalConnection) else {
+            return model.breakConnection(externalConnection)
         }
-        model.send(.request(number: 1, request), on: hand)
+        model.send(.request(number: 1, request), on: externalConnection)
     }
 }

@@ -3,11 +3,11 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// A client with its session, as `Session` and the C client under it behave.
+/// Models a client and its session, following the behaviour of `Session` and the underlying C client.
 struct Client {
     enum Link: Hashable {
         case down
-        /// The handshake is under way.
+        /// The handshake is in progress.
         case associating(ConnectionID)
         case connected(ConnectionID)
 
@@ -21,9 +21,9 @@ struct Client {
         var isConnected: Bool { if case .connected = self { true } else { false } }
     }
 
-    enum Asker: Hashable {
+    enum Sender: Hashable {
         case contender(Int, entry: Int, Inquiry)
-        /// The watch on the lock's path that goes by this number; see `Vacancy`.
+        /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
         case proof(of: [String])
@@ -33,15 +33,15 @@ struct Client {
 
     struct Request: Hashable {
         var number: Int
-        var asker: Asker
+        var sender: Sender
         var request: ServerRequest
         var start: Int64 = 0
         var deadline: Int64
-        /// Of the removal of a node that nobody was ahead of: its number.
+        /// If the request deletes a znode at the head of the queue, that znode's sequence number.
         var leaves: Int32?
-        /// The server does not take it.
+        /// Whether the server rejects the request as throttled.
         var isThrottled = false
-        /// Nobody waits for the answer any more.
+        /// Whether the sender has stopped waiting for the response.
         var isAbandoned = false
     }
 
@@ -51,24 +51,24 @@ struct Client {
     }
 
     let number: Int
-    /// The rights on its contenders' znodes.
+    /// The ACL of this client's contender znodes.
     let acl: [ACL]
     var link = Link.down
     var session: Int64 = 0
-    /// As asked for, and then as agreed.
+    /// The session timeout: the requested value at first, and the negotiated value after connecting.
     var timeout: Int64
     var lastZxid: Int64 = 0
-    /// What has arrived shows the ensemble as of this write at least.
+    /// The zxid up to which received responses and events are known to reflect the ensemble's state.
     var hasSeen: Int64 = 0
     var outstanding: [Request] = []
     var parked: [Request] = []
     var watches = ClientWatches<Watcher>()
-    /// By `get`, in this connection.
+    /// The paths watched by a `get` request on the current connection.
     var watchedHere: Set<NodePath> = []
     var followers: [World.Follower] = []
     var lease: LeaseClock<Moment>
     var vacancy: Vacancy
-    /// The last watch on the path that was asked for, and the last one that was forgotten as the connection was lost.
+    /// The attempt numbers of the last requested watch on the lock path and of the last one discarded on a disconnect.
     var lastVacancyWatch = 0
     var lastForgottenWatch = 0
     var lastReceived: Int64 = 0
@@ -80,7 +80,7 @@ struct Client {
         self.number = number
         acl = number < setting.privateClients ? [.creator] : [.open]
         var vacancy = rules.vacancy
-        if let patience = setting.vacancyPatience { vacancy.patience = patience }
+        if let threshold = setting.vacancyPatience { vacancy.patience = threshold }
         self.vacancy = Vacancy(vacancy)
         timeout = setting.timeout
         var configuration = LeaseClock<Moment>.Configuration()
@@ -98,7 +98,7 @@ struct Client {
     }
 
     var isConfirmed: Bool { lease.validUntil != nil && lease.validUntil == lease.confirmedUntil }
-    /// From a proof to the one that confirms it.
+    /// The interval between a quorum write and the one that confirms it.
     var confirmation: Int64 { timeout * 7 / 80 }
 }
 
@@ -126,7 +126,7 @@ extension World {
         agenda.add(.reconnect(client: number, attempt: clients[number].attempts), at: now + delay)
     }
 
-    /// The connection is over: what was asked on it has no answer any more.
+    /// Drops the client's connection and fails the requests that were in flight on it.
     mutating func lose(_ number: Int) {
         guard let connection = clients[number].link.connection else { return }
         note("client \(number) has lost its connection")
@@ -158,7 +158,7 @@ extension World {
         if let connection = clients[number].link.connection { model.breakConnection(connection) }
         let observers = attached(to: number)
         let entries = contenders.map(\.entry)
-        // The next session begins; what the old one has still to say comes while it does, or before.
+        // Start the next session. The old session's remaining events are delivered before or while it connects.
         clients[number] = Client(number: number, setting, rules: rules)
         clients[number].hasSeen = hasSeen
         clients[number].attempts = attempts
@@ -188,8 +188,8 @@ extension World {
             clients[number].watchedHere.remove(event.path)
             for watcher in clients[number].watches.take(event) {
                 switch watcher {
-                case .contender(let contender, let entry, let inquiry):
-                    if let told = inquiry.event(event.kind) { post(contender, told, of: entry) }
+                case .contender(let contender, let entry, let operation):
+                    if let machineEvent = operation.event(event.kind) { post(contender, machineEvent, of: entry) }
                 case .vacancy(let attempt):
                     if attempt > clients[number].lastForgottenWatch { clients[number].vacancy.watchIsOver(attempt) }
                 }
@@ -226,18 +226,18 @@ extension World {
                     ? .zero : .milliseconds(stopMargin + clients[number].confirmation))
             note(
                 """
-                client \(number) has an answer to \(request.request.isWrite ? "a write" : "a read") of \(request.start); the lease: \
+                client \(number) received the response to \(request.request.isWrite ? "a write" : "a read") sent at \(request.start); lease: \
                 \(clients[number].leaseText)
                 """)
         }
-        if case .proof(let provenNodes) = request.asker, case .failure(let refusal) = result, refusal.code == .noNode,
+        if case .proof(let provenNodes) = request.sender, case .failure(let refusal) = result, refusal.code == .noNode,
             let index = refusal.failedOperation, provenNodes.indices.contains(index)
         {
-            missed(index, of: provenNodes, number)
+            handleMissingNode(index, of: provenNodes, number)
         }
-        if case .vacancy(let attempt) = request.asker { watched(number, attempt, request, result) }
-        if case .contender(let contender, let entry, let inquiry) = request.asker {
-            clients[number].watches.add(.contender(contender, entry: entry, inquiry), for: request.request, result)
+        if case .vacancy(let attempt) = request.sender { watched(number, attempt, request, result) }
+        if case .contender(let contender, let entry, let operation) = request.sender {
+            clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)
             if case .get(let path, watch: true) = request.request, case .success = result {
                 clients[number].watchedHere.insert(path)
             }
@@ -245,48 +245,49 @@ extension World {
                 let answer = result.map { _ in }.mapError { RequestFailure($0.code) }
                 return answerFollowers(of: request.request, answer, number)
             }
-            if case .ofMachine(.replace(_, let reader)) = inquiry, case .delete = request.request,
+            if case .ofMachine(.replace(_, let reader)) = operation, case .delete = request.request,
                 case .success = result
             {
-                // The second step; see `Rules.downgradesInTwoSteps`.
+                // The second step of the downgrade. See `SimulationBugs.downgradesInTwoSteps`.
                 let node = Self.path.appending(unchecked: reader)
                 return submit(
-                    .create(node, data: [], mode: .ephemeral, acl: clients[number].acl), for: request.asker, number)
+                    .create(node, data: [], mode: .ephemeral, acl: clients[number].acl), for: request.sender, number)
             }
             let answer: Result<Answer, RequestFailure> = result.map { reply in
                 Answer(reply, in: clients[number].session)
             }.mapError { refusal in
-                RequestFailure(refusal.code, outcomeIsUnknown: refusal.mayBeExecuted && inquiry.isWrite)
+                RequestFailure(refusal.code, outcomeIsUnknown: refusal.mayBeExecuted && operation.isWrite)
             }
             if let last = request.leaves, case .success = result { left(number, last) }
-            // The parent of the path is the root, which is there: one create does.
-            if case .ofMachine(.makeParents) = inquiry, case .failure(let failure) = answer, failure.code == .nodeExists
+            // The lock path is a child of the root, which always exists, so a single create is enough.
+            if case .ofMachine(.makeParents) = operation, case .failure(let failure) = answer,
+                failure.code == .nodeExists
             {
-                post(contender, inquiry.event(.success(.done)), of: entry)
+                post(contender, operation.event(.success(.done)), of: entry)
             } else {
                 let isFirst = isFirst(number, contender, answer)
-                post(contender, inquiry.event(answer, isFirst: isFirst), of: entry)
+                post(contender, operation.event(answer, isFirst: isFirst), of: entry)
             }
             answerFollowers(of: request.request, answer.map { _ in }, number)
         }
     }
 
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
-        guard !request.isAbandoned, case .contender(let contender, let entry, let inquiry) = request.asker else {
+        guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
         }
         let failure = RequestFailure(
             code, outcomeIsUnknown: isSent && request.request.isWrite, wasNeverSent: !isSent)
-        post(contender, inquiry.event(.failure(failure)), of: entry)
+        post(contender, operation.event(.failure(failure)), of: entry)
     }
 
     // MARK: Requests
 
     mutating func submit(
-        _ request: ServerRequest, for asker: Client.Asker, _ number: Int, leaves: Int32? = nil
+        _ request: ServerRequest, for sender: Client.Sender, _ number: Int, leaves: Int32? = nil
     ) {
         var request = Client.Request(
-            number: nextNumber(), asker: asker, request: request, deadline: now + 2 * setting.timeout, leaves: leaves)
+            number: nextNumber(), sender: sender, request: request, deadline: now + 2 * setting.timeout, leaves: leaves)
         request.isThrottled = setting.throttled > 0 && !isQuiet && random.chance(setting.throttled)
         clients[number].link.isConnected ? send(request, number) : clients[number].parked.append(request)
     }
@@ -296,20 +297,20 @@ extension World {
         var request = request
         request.start = now
         clients[number].outstanding.append(request)
-        // In place of one that it does not take: something that changes nothing and is answered in its turn.
+        // Replace a throttled request with a harmless read, so that its response still arrives in order.
         let packet = request.isThrottled ? .exists(.root, watch: false) : request.request
         model.send(.request(number: request.number, packet), on: connection)
     }
 
     // MARK: Time
 
-    /// Keeps the session alive, gives up a connection that is silent, and requests that have no answer.
+    /// Keeps the session alive, closes a silent connection and times out overdue requests.
     mutating func tend(_ number: Int) {
         agenda.add(.tend(client: number), at: now + setting.timeout / 24)
         let client = clients[number]
         if client.link == .down { clients[number].lease.sawNoConnection(at: Moment(now)) }
-        let patience = client.link.isConnected ? 2 * client.timeout / 3 : client.timeout / 3
-        if client.link != .down, now - client.lastReceived > patience { lose(number) }
+        let silenceLimit = client.link.isConnected ? 2 * client.timeout / 3 : client.timeout / 3
+        if client.link != .down, now - client.lastReceived > silenceLimit { lose(number) }
         expireRequests(number)
         guard clients[number].link.isConnected else { return }
         let hasProvenNode = contenders.contains { $0.client == number && $0.machine.provenNode != nil }
@@ -320,7 +321,7 @@ extension World {
         }
     }
 
-    /// The user asks for other things in this session, too.
+    /// Sends an unrelated application request in the same session.
     mutating func chat(_ number: Int) {
         guard !isQuiet, let chatter = setting.chatter else { return }
         agenda.add(.chat(client: number), at: now + 1 + random.waiting(mean: chatter))
@@ -329,10 +330,11 @@ extension World {
         submit(isWrite ? .commit([.check(.root, version: nil)]) : .exists(.root, watch: false), for: .read, number)
     }
 
-    /// What `Session`'s upkeep does: proves what is held, or about to be; asks anything where nothing is.
+    /// Models the lease renewal of `Session`. Sends a quorum write that checks the znodes that are held or about to be
+    /// held, or a plain read if there are none.
     private mutating func renew(_ number: Int) {
         let provenNodes = contenders.filter { $0.client == number }.compactMap { $0.machine.provenNode?.own.name }
-        if provenNodes.isEmpty || clients[number].outstanding.contains(where: \.asker.isProof) {
+        if provenNodes.isEmpty || clients[number].outstanding.contains(where: \.sender.isProof) {
             submit(.exists(.root, watch: false), for: .read, number)
         } else {
             prove(provenNodes, number)
@@ -344,8 +346,8 @@ extension World {
         submit(.commit(checks), for: .proof(of: provenNodes), number)
     }
 
-    /// One of the nodes is gone; the others are to be proven all the same.
-    private mutating func missed(_ index: Int, of provenNodes: [String], _ number: Int) {
+    /// Handles a quorum write that failed because one znode was deleted, and repeats it for the remaining znodes.
+    private mutating func handleMissingNode(_ index: Int, of provenNodes: [String], _ number: Int) {
         let name = provenNodes[index]
         for contender in contenders.indices where contenders[contender].machine.provenNode?.own.name == name {
             guard contenders[contender].machine.provenNode?.isHeld == true else { continue }
@@ -368,7 +370,7 @@ extension World {
             clients[number].outstanding[index].isAbandoned = true
         }
         for request in overdue {
-            if case .vacancy(let attempt) = request.asker { clients[number].vacancy.watchIsOver(attempt) }
+            if case .vacancy(let attempt) = request.sender { clients[number].vacancy.watchIsOver(attempt) }
             fail(request, .requestTimedOut, isSent: true)
         }
         for request in parked { fail(request, .requestTimedOut, isSent: false) }

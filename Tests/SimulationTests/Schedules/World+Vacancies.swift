@@ -3,9 +3,9 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// The queue that a client has had to itself, as `Session` and `Contender` deal with it; see `Vacancy`.
+/// Models how `Session` and `Contender` use `UncontendedFastPath`.
 extension World {
-    /// The answer to a creation is there. Says whether nobody is known to be ahead.
+    /// Records the response to a create request. Returns whether the new znode is known to be first in the queue.
     mutating func isFirst(_ client: Int, _ contender: Int, _ answer: Result<Answer, RequestFailure>) -> Bool {
         guard !contenders[contender].machine.policy.isCounted, case .success(.created(let own)) = answer,
             let number = SequenceNumber(ofName: own.name)?.rawValue
@@ -13,9 +13,10 @@ extension World {
         return clients[client].vacancy.made(number, last: number)
     }
 
-    /// A node is about to be deleted. Returns its number, if nobody was ahead of it.
-    mutating func leaving(_ client: Int, _ contender: Int, _ inquiry: Inquiry) -> Int32? {
-        guard case .ofMachine(.delete(let name, _)) = inquiry, contenders[contender].machine.firstNode?.string == name,
+    /// Records that a znode is about to be deleted. Returns its sequence number if it was first in the queue.
+    mutating func leaving(_ client: Int, _ contender: Int, _ operation: Inquiry) -> Int32? {
+        guard case .ofMachine(.delete(let name, _)) = operation,
+            contenders[contender].machine.firstNode?.string == name,
             let last = SequenceNumber(ofName: name)?.rawValue
         else { return nil }
         clients[client].vacancy.leaving(last)
@@ -33,7 +34,7 @@ extension World {
         _ client: Int, _ attempt: Int, _ request: Client.Request, _ result: Result<Reply, Refusal>
     ) {
         clients[client].watches.add(.vacancy(attempt), for: request.request, result)
-        // Whoever has not waited so long has forgotten it.
+        // The client has already discarded a watch whose request timed out.
         guard !request.isAbandoned else { return }
         if case .success = result {
             clients[client].vacancy.watchIsSet(attempt)

@@ -3,8 +3,8 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// An ensemble, clients with sessions, and contenders on them that run the production machine, in virtual time: a run is decided by
-/// its setting and its seed.
+/// Simulates an ensemble, its clients and their contenders in virtual time. The contenders run the production state
+/// machine, and a run is fully determined by its setting and seed.
 struct World {
     enum Due: Hashable {
         case deliver(Link)
@@ -36,17 +36,17 @@ struct World {
     var contenders: [Contestant] = []
     var judge = Judge()
     var trace: Trace
-    /// When members that were cut off were so no more.
+    /// The time at which the most recent partition healed.
     var lastStall: Int64?
-    /// No more faults.
+    /// Whether fault injection has stopped.
     var isQuiet = false
-    /// Links whose first message has its time in the agenda.
+    /// The links whose first message is already scheduled for delivery.
     var scheduled: Set<Link> = []
-    /// When the messages that are on their way to a client were sent; see `Setting.answerLatency`.
-    private var sendings: [Link: [Int64]] = [:]
-    /// The link that a message has arrived on just now.
-    private var flowing: Link?
-    /// What those want who delete by hand.
+    /// The send times of the messages in flight to each client. See `Setting.responseLatency`.
+    private var sendTimes: [Link: [Int64]] = [:]
+    /// The link that has just delivered a message.
+    private var lastDeliveredLink: Link?
+    /// The request that each external client sends once it has connected.
     var hands: [ConnectionID: ServerRequest] = [:]
     private var lastNumber = 0
 
@@ -71,7 +71,7 @@ struct World {
             if let chatter = setting.chatter { agenda.add(.chat(client: number), at: random.waiting(mean: chatter)) }
         }
         for number in 0..<setting.contenders {
-            let unwilling = random.chance(setting.unwilling)
+            let onlyIfAvailable = random.chance(setting.unwilling)
             var policy = QueuePolicy.exclusive
             var downgrades = false
             switch setting.recipe {
@@ -83,10 +83,10 @@ struct World {
             }
             contenders.append(
                 Contestant(
-                    number: number, client: number % setting.clients, onlyIfAvailable: unwilling, policy: policy,
+                    number: number, client: number % setting.clients, onlyIfAvailable: onlyIfAvailable, policy: policy,
                     rules: rules.queue))
             contenders[number].downgrades = downgrades
-            // Of those who come one after the other the others are called.
+            // If contenders run one after another, schedule only the first of each client. It schedules the next.
             guard setting.rest == nil || number < setting.clients else { continue }
             contenders[number].isCalled = true
             agenda.add(.arrive(contender: number), at: random.waiting(mean: setting.arrival))
@@ -109,28 +109,28 @@ struct World {
 
     // MARK: Running
 
-    /// Runs the schedule with its faults, and then without until everybody has come to an end.
+    /// Runs the schedule with faults, then continues without faults until all contenders have finished.
     mutating func run() {
-        // Chatter goes on by itself.
+        // Background requests continue even after all contenders have finished.
         while now < setting.length, !judge.isDecided, setting.chatter != nil || !contenders.allSatisfy(\.isOver) {
             advance(to: min(setting.length, now + setting.tick))
         }
         guard !judge.isDecided else { return }
         calm()
-        // Waiters wait for each other, and for the nodes of sessions that nobody comes back to.
+        // Allow time for waiters to take turns and for abandoned sessions to expire.
         let end = now + 40 * setting.timeout + Int64(setting.contenders) * 4 * (setting.hold + setting.timeout)
-        while now < end, !judge.isDecided, !isAtRest { advance(to: now + setting.tick) }
+        while now < end, !judge.isDecided, !isFinished { advance(to: now + setting.tick) }
         guard !judge.isDecided else { return }
         for contender in contenders where !contender.isOver {
             judge.find("c\(contender.number) is stuck in \(contender.machine.phase)")
         }
         let left = judge.contenderNames.keys.sorted()
-        if !left.isEmpty { judge.find("left at the end: \(left)") }
+        if !left.isEmpty { judge.find("znodes left behind: \(left)") }
     }
 
-    private var isAtRest: Bool { contenders.allSatisfy(\.isOver) && judge.contenderNames.isEmpty }
+    private var isFinished: Bool { contenders.allSatisfy(\.isOver) && judge.contenderNames.isEmpty }
 
-    /// The lock's path as the schedule wants it.
+    /// Creates the lock path in advance if the schedule needs a specific first sequence number.
     private mutating func prepareParent() {
         guard setting.firstSequence != 0 else { return }
         var node = Znode(
@@ -153,7 +153,7 @@ struct World {
                 model.advance(to: due)
             } else if let (due, item) = agenda.removeFirst() {
                 model.advance(to: due)
-                carryOut(item)
+                perform(item)
             }
             watchLeases()
             observe()
@@ -162,14 +162,14 @@ struct World {
         model.advance(to: max(now, end))
     }
 
-    /// Gives each message at the head of a link the time of its arrival.
+    /// Schedules the delivery of the first message on each link.
     private mutating func schedule() {
-        if setting.answerLatency != nil { noteSendings() }
+        if setting.answerLatency != nil { recordSendTimes() }
         for link in model.deliverable where !scheduled.contains(link) {
             scheduled.insert(link)
             var due = now
-            // What follows closely on another message arrives closely after it.
-            let follows = flowing == link
+            // A message queued directly behind another one arrives right after it.
+            let follows = lastDeliveredLink == link
             switch link {
             case .between: due += random.within(follows ? 0...1 : setting.memberDelay)
             case .toMember(let connection), .toClient(let connection):
@@ -177,31 +177,31 @@ struct World {
                 guard let client = client(on: connection) else { break }
                 due = max(due, clients[client].frozenUntil)
                 guard let latency = setting.answerLatency, !isQuiet, case .toClient = link else { break }
-                // The handshake is quick.
-                if clients[client].link.isConnected { due = max(due, (sendings[link]?.first ?? now) + latency) }
+                // The extra latency does not apply to the handshake.
+                if clients[client].link.isConnected { due = max(due, (sendTimes[link]?.first ?? now) + latency) }
             }
             agenda.add(.deliver(link), at: due)
         }
     }
 
-    private mutating func noteSendings() {
+    private mutating func recordSendTimes() {
         for (link, messages) in model.links {
             guard case .toClient = link else { continue }
-            // A connection that breaks loses what was under way on it, and is never used again.
-            let known = sendings[link]?.count ?? 0
+            // A broken connection drops its in-flight messages and is never reused.
+            let known = sendTimes[link]?.count ?? 0
             if known < messages.count {
-                sendings[link, default: []] += Array(repeating: now, count: messages.count - known)
+                sendTimes[link, default: []] += Array(repeating: now, count: messages.count - known)
             }
         }
     }
 
-    private mutating func carryOut(_ item: Due) {
-        flowing = nil
+    private mutating func perform(_ item: Due) {
+        lastDeliveredLink = nil
         switch item {
         case .deliver(let link):
             scheduled.remove(link)
-            if sendings[link]?.isEmpty == false { sendings[link]?.removeFirst() }
-            flowing = link
+            if sendTimes[link]?.isEmpty == false { sendTimes[link]?.removeFirst() }
+            lastDeliveredLink = link
             if case .toClient(let connection) = link, let client = client(on: connection),
                 clients[client].frozenUntil > now
             {
@@ -211,7 +211,7 @@ struct World {
                 case .peer(.touched(let sessions))? = model.links[link]?.first
             {
                 note(
-                    "member \(from.number) has told \(to.number) of the sessions \(sessions.map { $0 & 0xFFFF }.sorted())"
+                    "member \(from.number) reported to member \(to.number) the active sessions \(sessions.map { $0 & 0xFFFF }.sorted())"
                 )
             }
             guard let packet = model.deliver(link), case .toClient(let connection) = link else { return }
@@ -240,22 +240,22 @@ struct World {
     }
 }
 
-/// What the safety of it all rests on: left out one at a time by the mutations.
+/// Switches that each disable one safety mechanism. A mutation test enables one bug at a time.
 struct Rules: Hashable, Sendable {
     var queue = QueueRules.sound
     var lease = LeaseClock<Moment>.Rules.sound
     var vacancy = Vacancy.Rules()
-    /// In the next session a contender goes by the same UUID.
+    /// A contender reuses its UUID in the next session.
     var reusesUUID = false
-    /// Recovery asks for a `sync` in place of a write: but a leader that was deposed answers it.
+    /// Recovery sends a `sync` instead of a write. This is unsafe because a deposed leader still responds to a `sync`.
     var syncsForFlush = false
-    /// A writer's node goes, and then the reader's comes.
+    /// A downgrade deletes the writer's znode and creates the reader's in separate requests.
     var downgradesInTwoSteps = false
-    /// A watch that was asked for is as good as one that is set.
+    /// A watch is treated as set while its request is still pending.
     var joinsWatchesTooEarly = false
 }
 
-/// What has happened, in words, for whoever has to understand a failure.
+/// A human-readable log of a run, for diagnosing a failure.
 struct Trace {
     let isOn: Bool
     private final class Lines { var lines: [String] = [] }

@@ -1,19 +1,20 @@
 @testable import ZooKeeperLocks
 
-/// Visits every state that a small world can come to, breadth first, so that what it finds wrong it finds by a shortest way.
+/// Visits every reachable state of a ``SmallWorld``. The search is breadth-first, so it reports a shortest path to any
+/// violation.
 struct Explorer {
     struct Outcome: Sendable {
         var states = 0
         var transitions = 0
-        /// Steps by which somebody is granted who has not asked who else is there.
+        /// The number of transitions that grant the lock to a contender that did not list the queue.
         var grantsWithoutList = 0
-        /// Steps by which somebody shares another's watch.
+        /// The number of transitions in which a contender shares another contender's watch.
         var watchesJoined = 0
         var depth = 0
-        /// Nothing is left to visit. False: `limit` was reached.
+        /// Whether all reachable states were visited. `false` if the search stopped early, for example at `limit`.
         var isComplete = false
-        /// What is wrong, and the way to it.
-        var violation: (verdict: String, steps: [SmallWorld.Step])?
+        /// The violation that was found and the steps that lead to it.
+        var violation: (message: String, steps: [SmallWorld.Step])?
     }
 
     private struct Found: Sendable {
@@ -28,10 +29,10 @@ struct Explorer {
         var transitions = 0
         var grantsWithoutList = 0
         var watchesJoined = 0
-        var violation: (verdict: String, parent: UInt32, step: SmallWorld.Step?)?
+        var violation: (message: String, parent: UInt32, step: SmallWorld.Step?)?
     }
 
-    /// What was visited, by fingerprint; `parents` and `steps` are the way to each.
+    /// The fingerprints of the visited states. `parents` and `steps` record how each state was reached.
     private var visited = FingerprintSet()
     private var parents: [UInt32] = []
     private var steps: [SmallWorld.Step] = []
@@ -55,7 +56,7 @@ struct Explorer {
             outcome.states = parents.count
             guard parents.count < limit else { return outcome }
             var next: [(index: UInt32, world: SmallWorld)] = []
-            // In slices, so that what is found is not kept twice for a whole level.
+            // Expand the frontier in slices so that duplicate states do not accumulate for a whole level.
             var start = 0
             while start < frontier.count {
                 let end = min(start + 20_000, frontier.count)
@@ -66,9 +67,9 @@ struct Explorer {
                     outcome.grantsWithoutList += batch.grantsWithoutList
                     outcome.watchesJoined += batch.watchesJoined
                     if let violation = batch.violation {
-                        var way = way(to: violation.parent)
-                        if let step = violation.step { way.append(step) }
-                        outcome.violation = (violation.verdict, way)
+                        var path = path(to: violation.parent)
+                        if let step = violation.step { path.append(step) }
+                        outcome.violation = (violation.message, path)
                         return outcome
                     }
                     for found in batch.found where visited.insert(found.fingerprint) {
@@ -98,8 +99,8 @@ struct Explorer {
         var batch = Batch()
         for (index, world) in part {
             let steps = world.steps
-            if let verdict = steps.isEmpty ? world.verdictAtRest : world.verdictInPeace(steps) {
-                batch.violation = (verdict, index, nil)
+            if let violation = steps.isEmpty ? world.verdictAtRest : world.verdictInPeace(steps) {
+                batch.violation = (violation, index, nil)
                 return batch
             }
             for step in steps + world.faults {
@@ -108,8 +109,8 @@ struct Explorer {
                 batch.transitions += 1
                 batch.grantsWithoutList += next.grantsWithoutList - world.grantsWithoutList
                 batch.watchesJoined += next.watchesJoined - world.watchesJoined
-                if let verdict = next.verdict {
-                    batch.violation = (verdict, index, step)
+                if let violation = next.violation {
+                    batch.violation = (violation, index, step)
                     return batch
                 }
                 let fingerprint = next.fingerprint
@@ -120,26 +121,26 @@ struct Explorer {
         return batch
     }
 
-    private func way(to index: UInt32) -> [SmallWorld.Step] {
-        var way: [SmallWorld.Step] = []
+    private func path(to index: UInt32) -> [SmallWorld.Step] {
+        var path: [SmallWorld.Step] = []
         var index = Int(index)
         while index > 0 {
-            way.append(steps[index])
+            path.append(steps[index])
             index = Int(parents[index])
         }
-        return way.reversed()
+        return path.reversed()
     }
 
-    /// Tells what happens along a way.
-    static func story(_ bounds: SmallWorld.Bounds, _ rules: QueueRules, _ way: [SmallWorld.Step]) -> String {
+    /// Replays the given steps and returns their trace.
+    static func trace(_ bounds: SmallWorld.Bounds, _ rules: QueueRules, _ path: [SmallWorld.Step]) -> String {
         var world = SmallWorld(bounds, rules: rules)
-        world.story = []
-        for step in way { world.take(step) }
-        return (world.story ?? []).joined(separator: "\n")
+        world.trace = []
+        for step in path { world.take(step) }
+        return (world.trace ?? []).joined(separator: "\n")
     }
 }
 
-/// A set of fingerprints, as small and as fast as can be: open addressing, linear probing.
+/// A compact, fast set of fingerprints that uses open addressing with linear probing.
 struct FingerprintSet: Sendable {
     private var slots: [UInt64] = Array(repeating: 0, count: 1 << 16)
     private(set) var count = 0
@@ -156,7 +157,7 @@ struct FingerprintSet: Sendable {
         }
     }
 
-    /// Says whether it is new.
+    /// Returns `true` if the fingerprint was not already in the set.
     mutating func insert(_ fingerprint: UInt64) -> Bool {
         if count * 2 > slots.count { grow() }
         let wanted = max(fingerprint, 1)

@@ -1,15 +1,15 @@
-/// 64 bits that stand for a state: each value is mixed in by the finaliser of MurmurHash3 (Austin Appleby).
+/// A 64-bit hash of a state. Each value is mixed in with the finalizer of MurmurHash3 (Austin Appleby).
 ///
-/// Not Swift's `Hasher`, whose seed is another in each process.
+/// Swift's `Hasher` is unsuitable because its seed differs in each process.
 struct Fingerprint {
     private(set) var value: UInt64 = 0x9E37_79B9_7F4A_7C15
 
-    /// The client that is being described; `nil`: the whole.
+    /// The client from whose perspective the state is hashed, or `nil` for the global state.
     var viewer: Int?
-    /// The places of the clients in the whole.
+    /// The position of each client in the canonical order.
     var ranks: [Int] = []
 
-    /// An empty one with the same view.
+    /// An empty fingerprint with the same `viewer` and `ranks`.
     var fresh: Fingerprint {
         var fresh = Fingerprint()
         fresh.viewer = viewer

@@ -1,20 +1,21 @@
 @testable import ZooKeeperLocks
 
-/// The name of a contender's znode in the small world: numbers, and the text that the machine sees.
+/// The name of a contender's znode in ``SmallWorld``, stored as numbers and convertible to the string that the state
+/// machine sees.
 struct Name: Hashable {
     var contender: UInt8
-    /// The how-manyth entry of that contender.
+    /// The contender's entry number, which increases each time it enters the queue.
     var entry: UInt8
     var sequence: UInt8
-    /// What it asks for: 0 the whole, 1 to read, 2 to write, 2 + k for k permits.
+    /// The requested access: 0 for exclusive, 1 for read, 2 for write and 2 + k for k permits.
     var claim: UInt8 = 0
 
-    /// All children together.
+    /// A placeholder for the list of children, used for child watches.
     static let everybody = Name(contender: .max, entry: 0, sequence: 0)
-    /// The lock's path.
+    /// A placeholder for the lock path.
     static let parent = Name(contender: .max, entry: 1, sequence: 0)
 
-    /// `_c_<contender><entry><zeros>-lock-<sequence>`, or with another marker.
+    /// Parses `_c_<contender><entry><zeros>-lock-<sequence>`, or the same format with another marker.
     init(_ string: String) {
         var string = string
         self = string.withUTF8 { bytes in
@@ -27,7 +28,7 @@ struct Name: Hashable {
         }
     }
 
-    /// Of a name, or of what comes before the number.
+    /// Parses the claim from a full name or from the prefix before the sequence number.
     private static func claim(_ bytes: UnsafeBufferPointer<UInt8>) -> UInt8 {
         switch (bytes[36], bytes[38]) {
         case (UInt8(ascii: "l"), _): 0
@@ -48,7 +49,7 @@ struct Name: Hashable {
 
     static func uuid(_ contender: Int, _ entry: UInt8) -> String { "\(contender)\(entry)\(zeros)" }
 
-    /// What makes an identifier of it, as contenders have it.
+    /// Pads the contender and entry digits to the length of a real contender's UUID.
     private static let zeros = String(repeating: "0", count: 30)
 
     private static let markers = ["lock-", "__READ__", "__WRIT__", "permits-1-", "permits-2-", "permits-3-"]
@@ -62,7 +63,7 @@ struct Name: Hashable {
         }
     }
 
-    /// Ready made: the search asks for it millions of times.
+    /// The name as a string. The strings are precomputed because the search needs them millions of times.
     var string: String {
         guard contender != .max else { return self == .everybody ? "" : "lock" }
         return Self.strings[Int(claim) * 2560 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]

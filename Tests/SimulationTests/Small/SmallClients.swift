@@ -2,38 +2,38 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// A client: its session, its connection, and what is on its way.
+/// A simulated client with its session, connection and in-flight messages.
 struct SmallClient {
     struct Watcher {
-        var ask: SmallAsk
+        var clientRequest: SmallAsk
         var name: Name
-        /// Set in this connection.
+        /// Whether the watch was set on the current connection.
         var isCurrent = true
     }
 
-    /// Unique: the client's number and how many sessions it had before.
+    /// A unique session ID that encodes the client's index and its number of previous sessions.
     var session: UInt8
     var isConnected = true
-    /// What the lease clock says. The session ends only when it says no: that is its promise.
+    /// Stands in for the lease clock, which guarantees that the session expires only after this has become `false`.
     var leaseIsValid = true
-    /// Sent, not arrived.
+    /// Requests that were sent but have not reached the server.
     var toServer: [SmallAsk] = []
-    /// On the way back.
+    /// Responses and events that have not reached the client.
     var toClient: [SmallPacket] = []
-    /// Not answered, as far as the client knows, in order.
+    /// Requests for which the client has not received a response, in the order sent.
     var outstanding: [SmallAsk] = []
-    /// Waits for a connection.
+    /// Requests that are waiting for a connection.
     var parked: [SmallAsk] = []
     var watches: [Watcher] = []
-    /// Those who wait for the answer to another's request; see `Session.joinWatch`.
+    /// Watch requests that are waiting for the response to another contender's request. See `Session.joinWatch`.
     var followers: [SmallAsk] = []
-    /// What it knows of the queue; `nil`: it does not care.
+    /// The fast-path state, or `nil` if the fast path is disabled.
     var vacancy: Vacancy?
-    /// Writes of a lost connection that may still be executed.
+    /// Writes sent on a lost connection that the leader may still execute.
     var stragglers: [SmallAsk] = []
 }
 
-/// A contender, with what its driver and its user know.
+/// A simulated contender: the production state machine plus the state of its driver and its caller.
 struct SmallContestant {
     var machine: QueueMachine
     var client: Int
@@ -45,9 +45,9 @@ struct SmallContestant {
     var hasEndedBody = false
     var hasDeparted = false
     var own: QueueMachine.Own?
-    /// In which it was granted.
+    /// The session in which the lock was granted.
     var session: UInt8 = 0
-    /// What is set already, and it has not been told; see `SmallWorld.Bounds.tellsOfWatchesLate`.
+    /// Watches that are set but not yet confirmed to the contender. See `SmallWorld.Bounds.confirmsWatchesLate`.
     var untold: [Inquiry] = []
     var pauses: [(step: Int, pause: QueueMachine.Pause)] = []
 }

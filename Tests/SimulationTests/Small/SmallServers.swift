@@ -2,7 +2,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The znodes of a lock as one server has them.
+/// One server's view of a lock's znodes.
 struct SmallTree {
     struct Node: Hashable {
         var name: Name
@@ -11,9 +11,9 @@ struct SmallTree {
     }
 
     var hasParent = false
-    /// In the order of their creation.
+    /// The contender znodes in creation order.
     var nodes: [Node] = []
-    /// Who left word in the parent.
+    /// The contender whose release is recorded in the parent's data.
     var record: Name?
     var nextSequence: UInt8 = 0
 
@@ -25,10 +25,10 @@ struct SmallTree {
             nodes.append(node)
             nextSequence = node.name.sequence + 1
         case .replace(let name, let node):
-            // In the old one's place in the queue, though not in that of its creation.
+            // The new znode keeps the old one's queue position, but comes last in creation order.
             nodes.removeAll { $0.name == name }
             nodes.append(node)
-            // It is a child that was made like any other.
+            // Like any other new child, it consumes a sequence number.
             nextSequence += 1
         case .delete(let name, let recording):
             nodes.removeAll { $0.name == name }
@@ -51,13 +51,13 @@ struct SmallTree {
 enum SmallChange: Hashable {
     case create(SmallTree.Node)
     case delete(Name, recording: Bool)
-    /// A reader's node for a writer's.
+    /// Replaces a writer's znode with a reader's.
     case replace(Name, SmallTree.Node)
-    /// Into a contender's node.
+    /// Writes to a contender's znode.
     case write(Name)
     case makeParent, removeParent
     case close(session: UInt8)
-    /// A check, or a write that was refused.
+    /// A check operation or a rejected write.
     case none
 }
 
@@ -65,37 +65,37 @@ extension SmallChange {
     var creates: Bool { if case .create = self { true } else { false } }
 }
 
-/// A write that the leader has committed; each server applies it in its own time.
+/// A write that the leader has committed. Each server applies it independently.
 struct SmallLogged {
     var change: SmallChange
     var failure: ZooKeeperError.Code?
-    /// The client whose server answers it when it applies it.
+    /// The client whose server sends the response after applying the write.
     var origin: Int8
 }
 
 /// The server that a client is connected to.
 struct SmallServer {
     var tree = SmallTree()
-    /// How much of the log it has applied.
+    /// The number of log entries that the server has applied.
     var applied = 0
-    /// What it was asked and has not answered, in order: a read waits for the writes before it.
+    /// Requests that have no response yet, in arrival order. A read waits for the writes ahead of it.
     var pending: [SmallAsk] = []
     var watches: [Name] = []
 }
 
-/// A request of a contender.
+/// A request sent by a contender.
 struct SmallAsk {
     var contender: UInt8
     var entry: UInt8
-    var inquiry: Inquiry
-    /// The removal of a node that nobody was ahead of, as far as its contender knows.
+    var operation: Inquiry
+    /// Whether the request deletes a znode that its contender knows to be first in the queue.
     var leaves = false
 }
 
 enum SmallPacket {
     case answer(SmallAsk, Result<Answer, Refused>)
     case deleted(Name)
-    /// Data, or the list of children.
+    /// The znode's data or list of children changed.
     case changed(Name)
 
     struct Refused: Error { var code: ZooKeeperError.Code }

@@ -8,8 +8,8 @@ extension SmallWorld {
     mutating func lose(_ number: Int) {
         note("client \(number) has lost its connection")
         clients[number].isConnected = false
-        // What the server had forwarded is in the log; what it had not may still reach the leader.
-        clients[number].stragglers = clients[number].toServer.filter(\.inquiry.isWrite)
+        // Writes that the server has forwarded are already in the log. The others may still reach the leader.
+        clients[number].stragglers = clients[number].toServer.filter(\.operation.isWrite)
         clients[number].toServer = []
         clients[number].toClient = []
         servers[number].pending = []
@@ -21,7 +21,7 @@ extension SmallWorld {
         for contender in observers(of: number) { post(contender, .suspended) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
-        for ask in failed { fail(ask, .connectionLost, isSent: true) }
+        for clientRequest in failed { fail(clientRequest, .connectionLost, isSent: true) }
         disappointFollowers(number)
     }
 
@@ -31,17 +31,18 @@ extension SmallWorld {
         }
     }
 
-    mutating func fail(_ ask: SmallAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
-        // It was given up with the connection.
-        if case .watchParent = ask.inquiry { return }
+    mutating func fail(_ clientRequest: SmallAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
+        // The watch on the parent was already discarded when the connection was lost.
+        if case .watchParent = clientRequest.operation { return }
         let failure = RequestFailure(
-            code, outcomeIsUnknown: isSent && ask.inquiry.isWrite, wasNeverSent: !isSent)
-        guard contestants[Int(ask.contender)].entry == ask.entry else { return }
-        post(Int(ask.contender), ask.inquiry.event(.failure(failure)))
+            code, outcomeIsUnknown: isSent && clientRequest.operation.isWrite, wasNeverSent: !isSent)
+        guard contestants[Int(clientRequest.contender)].entry == clientRequest.entry else { return }
+        post(Int(clientRequest.contender), clientRequest.operation.event(.failure(failure)))
     }
 
     mutating func reconnect(_ number: Int, _ isCatchingUp: Bool) {
-        // The leader is asked whether the session lives; from then on it refuses what comes by way of the old server.
+        // Reconnecting revalidates the session with the leader, which then rejects requests forwarded by the old
+        // server.
         clients[number].stragglers = []
         guard !expired.contains(clients[number].session) else { return endSession(number) }
         note("client \(number) is connected again")
@@ -77,8 +78,8 @@ extension SmallWorld {
         for contender in observers(of: number) where contestants[contender].entry == entries[contender] {
             post(contender, .sessionEnded(.sessionExpired))
         }
-        // Whoever has entered again has another number by now, and hears nothing of these.
-        for ask in old.parked { fail(ask, .sessionExpired, isSent: false) }
+        // Contenders that have re-entered have a new entry number by now, so they ignore these failures.
+        for clientRequest in old.parked { fail(clientRequest, .sessionExpired, isSent: false) }
     }
 
     mutating func lapse(_ number: Int) {
@@ -90,31 +91,34 @@ extension SmallWorld {
 
     mutating func deliver(_ number: Int) {
         switch clients[number].toClient.removeFirst() {
-        case .answer(let ask, let result):
+        case .answer(let clientRequest, let result):
             clients[number].outstanding.removeFirst()
-            if let name = ask.inquiry.watched, case .success = result {
-                clients[number].watches.append(.init(ask: ask, name: name))
+            if let name = clientRequest.operation.watched, case .success = result {
+                clients[number].watches.append(.init(clientRequest: clientRequest, name: name))
             }
-            let isFirst = noteVacancy(number, ask, result)
+            let isFirst = noteVacancy(number, clientRequest, result)
             let answer = result.mapError { RequestFailure($0.code) }
-            if contestants[Int(ask.contender)].entry == ask.entry {
-                post(Int(ask.contender), ask.inquiry.event(answer, isFirst: isFirst))
+            if contestants[Int(clientRequest.contender)].entry == clientRequest.entry {
+                post(Int(clientRequest.contender), clientRequest.operation.event(answer, isFirst: isFirst))
             }
-            answerFollowers(of: ask.inquiry, answer, number)
-        case .deleted(let name): tell(number, name, .deleted)
-        case .changed(let name): tell(number, name, name == .everybody ? .childrenChanged : .dataChanged)
+            answerFollowers(of: clientRequest.operation, answer, number)
+        case .deleted(let name): notifyWatchers(number, name, .deleted)
+        case .changed(let name): notifyWatchers(number, name, name == .everybody ? .childrenChanged : .dataChanged)
         }
     }
 
-    private mutating func tell(_ number: Int, _ name: Name, _ kind: WatchEvent.Kind) {
-        let told = clients[number].watches.filter { $0.name == name }
+    private mutating func notifyWatchers(_ number: Int, _ name: Name, _ kind: WatchEvent.Kind) {
+        let fired = clients[number].watches.filter { $0.name == name }
         clients[number].watches.removeAll { $0.name == name }
-        for watcher in told {
-            if case .watchParent(let attempt) = watcher.ask.inquiry { clients[number].vacancy?.watchIsOver(attempt) }
+        for watcher in fired {
+            if case .watchParent(let attempt) = watcher.clientRequest.operation {
+                clients[number].vacancy?.watchIsOver(attempt)
+            }
         }
-        for watcher in told where contestants[Int(watcher.ask.contender)].entry == watcher.ask.entry {
-            guard let event = watcher.ask.inquiry.event(kind) else { continue }
-            post(Int(watcher.ask.contender), event)
+        for watcher in fired
+        where contestants[Int(watcher.clientRequest.contender)].entry == watcher.clientRequest.entry {
+            guard let event = watcher.clientRequest.operation.event(kind) else { continue }
+            post(Int(watcher.clientRequest.contender), event)
         }
     }
 
@@ -141,10 +145,10 @@ extension SmallWorld {
         guard let event else { return }
         note("c\(number) <- \(event)")
         let isValid = clients[contestants[number].client].leaseIsValid
-        let hasNotAsked = contestants[number].machine.isVacant
+        let skipsListing = contestants[number].machine.isVacant
         var joined: [QueueMachine.Event?] = []
         for action in contestants[number].machine.handle(event, leaseIsValid: isValid) {
-            if hasNotAsked, case .grant = action { grantsWithoutList += 1 }
+            if skipsListing, case .grant = action { grantsWithoutList += 1 }
             guard let sharing = join(number, action) else {
                 perform(number, action)
                 continue
@@ -156,12 +160,13 @@ extension SmallWorld {
 
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
-        if contestants[number].isOver { find("c\(number) has ended, and wants \(action)") }
+        if contestants[number].isOver { report("c\(number) has already ended, but requests \(action)") }
         let client = contestants[number].client
-        if let inquiry = Inquiry(action) {
-            var ask = SmallAsk(contender: UInt8(number), entry: contestants[number].entry, inquiry: inquiry)
-            ask.leaves = isLeaving(number, client, inquiry)
-            return submit(ask, client)
+        if let operation = Inquiry(action) {
+            var clientRequest = SmallAsk(
+                contender: UInt8(number), entry: contestants[number].entry, operation: operation)
+            clientRequest.leaves = isLeaving(number, client, operation)
+            return submit(clientRequest, client)
         }
         switch action {
         case .grant(let own): grant(number, own)
@@ -169,7 +174,7 @@ extension SmallWorld {
         case .yield(let own):
             for other in observers(of: client) where other != number { post(other, .predecessorYielded(own.name)) }
         case .pause(let pause, let step):
-            // An older one would find another step, and do what this one does.
+            // Drop older pauses. They would fire with a stale step and have the same effect as this one.
             contestants[number].pauses.removeAll {
                 $0.pause != .untilStragglersAreGone && pause != .untilStragglersAreGone
             }
@@ -177,80 +182,80 @@ extension SmallWorld {
         case .awaitSession: enter(number)
         case .tellDowngrade(.success(let own)): contestants[number].own = own
         case .depart(let departure, _):
-            if contestants[number].hasDeparted { find("c\(number) departs twice") }
+            if contestants[number].hasDeparted { report("c\(number) departs twice") }
             contestants[number].hasDeparted = true
             if case .failed(let failure, let operation) = departure {
-                find("c\(number) fails: \(failure.code) (\(operation))")
+                report("c\(number) fails: \(failure.code) (\(operation))")
             }
-        case .leaveBehind(let name, _): find("c\(number) leaves \(name) behind")
+        case .leaveBehind(let name, _): report("c\(number) leaves \(name) behind")
         case .end:
             contestants[number].isOver = true
             contestants[number].pauses = []
-            if contestants[number].isInBody, !contestants[number].isLost { find("c\(number) ends during its body") }
+            if contestants[number].isInBody, !contestants[number].isLost { report("c\(number) ends during its body") }
             for node in tree.nodes where node.name.contender == number && node.session == clients[client].session {
-                find("c\(number) has ended, and \(node.name.string) is still there")
+                report("c\(number) has ended, but \(node.name.string) still exists")
             }
         default: break
         }
     }
 
-    private mutating func find(_ text: String) {
-        verdict = verdict ?? text
+    private mutating func report(_ text: String) {
+        violation = violation ?? text
     }
 
-    /// It is in its body, and its lease says that it may.
-    private func believes(_ contestant: SmallContestant) -> Bool {
+    /// Returns whether the contender is running its body under a valid lease.
+    private func holdsValidLease(_ contestant: SmallContestant) -> Bool {
         let client = clients[contestant.client]
         return contestant.isInBody && !contestant.isLost && client.leaseIsValid && client.session == contestant.session
     }
 
     private mutating func grant(_ number: Int, _ own: QueueMachine.Own) {
         let client = contestants[number].client
-        if contestants[number].isInBody || contestants[number].hasEndedBody { find("c\(number) is granted twice") }
-        if contestants[number].hasDeparted { find("c\(number) has departed, and is granted") }
+        if contestants[number].isInBody || contestants[number].hasEndedBody { report("c\(number) is granted twice") }
+        if contestants[number].hasDeparted { report("c\(number) is granted after departing") }
         contestants[number].own = own
         contestants[number].isInBody = true
         contestants[number].session = clients[client].session
-        guard clients[client].leaseIsValid else { return find("c\(number) is granted without a lease") }
+        guard clients[client].leaseIsValid else { return report("c\(number) is granted without a lease") }
         let czxid = Int16(own.czxid)
         let name = Name(own.name)
-        // It cannot know yet, and will be told in a moment.
+        // The contender cannot know yet that its znode was deleted, and will be notified shortly.
         if deletedByHand.contains(name) { return }
         let policy = contestants[number].machine.policy
         if policy.excludesAll {
-            if czxid <= lastToken { find("c\(number) is granted token \(czxid) after \(lastToken)") }
+            if czxid <= lastToken { report("c\(number) is granted token \(czxid) after \(lastToken)") }
             lastToken = max(lastToken, czxid)
         }
-        judgeCompany(of: number)
+        checkMutualExclusion(of: number)
         guard let node = tree.nodes.first(where: { $0.name == name }) else {
-            return find("c\(number) is granted without its node")
+            return report("c\(number) is granted without its node")
         }
-        if node.czxid != czxid { find("c\(number) has the wrong token") }
+        if node.czxid != czxid { report("c\(number) has the wrong token") }
         let ahead = inTheWay(of: policy, name) { ahead in
             let owner = contestants[Int(ahead.name.contender)]
             return owner.client == client && owner.hasEndedBody && owner.own?.name == ahead.name.string
         }
-        if let ahead { find("c\(number) is granted, but \(ahead.string) is ahead") }
+        if let ahead { report("c\(number) is granted, but \(ahead.string) is ahead") }
     }
 
-    /// Who is in its body beside the one that has just been granted.
-    private mutating func judgeCompany(of number: Int) {
-        let company = contestants.indices.filter { other in
-            guard other == number || believes(contestants[other]) else { return false }
-            // Whose node was deleted by hand hears of it a moment later.
+    /// Checks that the new holder does not conflict with other contenders that are running their bodies.
+    private mutating func checkMutualExclusion(of number: Int) {
+        let holders = contestants.indices.filter { other in
+            guard other == number || holdsValidLease(contestants[other]) else { return false }
+            // Ignore holders whose znode was deleted externally, because they are notified with a delay.
             return !(contestants[other].own.map { deletedByHand.contains(Name($0.name)) } ?? false)
         }
-        guard company.count > 1 else { return }
-        let claims = company.map { contestants[$0].machine.promise }
-        let isSound =
+        guard holders.count > 1 else { return }
+        let claims = holders.map { contestants[$0].machine.promise }
+        let isAllowed =
             if let permits {
                 claims.reduce(0) { if case .permits(let count) = $1 { $0 + count } else { $0 } } <= permits
             } else {
                 claims.allSatisfy { $0 == .read }
             }
-        if !isSound {
-            find(
-                "\(company.map { "c\($0)" }.joined(separator: " and ")) are in their bodies, and their leases are valid"
+        if !isAllowed {
+            report(
+                "\(holders.map { "c\($0)" }.joined(separator: " and ")) are in their bodies, and their leases are valid"
             )
         }
     }
@@ -263,7 +268,7 @@ extension SmallPacket {
 }
 
 extension Inquiry {
-    /// What it sets a watch on.
+    /// The znode or child list that this request watches.
     fileprivate var watched: Name? {
         switch self {
         case .ofMachine(.watch(let name)): Name(name)

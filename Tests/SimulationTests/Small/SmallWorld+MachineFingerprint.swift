@@ -2,21 +2,21 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The part of a state's fingerprint that is about its contenders and their machines.
+/// Adds the contenders and their state machines to a state's fingerprint.
 extension SmallWorld {
-    func add(_ contestant: SmallContestant, to print: inout Fingerprint) {
+    func add(_ contestant: SmallContestant, to hash: inout Fingerprint) {
         var flags: UInt64 = 0
         for flag in [
             contestant.hasEntered, contestant.isOver, contestant.isInBody, contestant.isLost, contestant.hasEndedBody,
             contestant.hasDeparted,
         ] { flags = flags << 1 | (flag ? 1 : 0) }
-        print.add(flags)
+        hash.add(flags)
         guard contestant.hasEntered, !contestant.isOver else { return }
-        if let own = contestant.own { add(own, to: &print) } else { print.add(1) }
+        if let own = contestant.own { add(own, to: &hash) } else { hash.add(1) }
         let machine = contestant.machine
         var pauses: UInt64 = 0
         for (step, pause) in contestant.pauses {
-            var one = print.fresh
+            var one = hash.fresh
             one.add(step == machine.step)
             switch pause {
             case .backOff: one.add(1)
@@ -25,49 +25,49 @@ extension SmallWorld {
             }
             pauses &+= one.value
         }
-        print.add(pauses)
-        for inquiry in contestant.untold { add(inquiry.joinable ?? "", to: &print) }
-        add(machine, to: &print)
+        hash.add(pauses)
+        for operation in contestant.untold { add(operation.joinable ?? "", to: &hash) }
+        add(machine, to: &hash)
     }
 
-    private func add(_ machine: QueueMachine, to print: inout Fingerprint) {
-        add(machine.phase, to: &print)
-        print.add(machine.isConnected)
-        print.add(machine.parentAttempts)
+    private func add(_ machine: QueueMachine, to hash: inout Fingerprint) {
+        add(machine.phase, to: &hash)
+        hash.add(machine.isConnected)
+        hash.add(machine.parentAttempts)
         switch machine.departure {
-        case nil: print.add(0)
-        case .released: print.add(1)
-        case .timedOut: print.add(2)
-        case .cancelled: print.add(3)
-        case .unavailable: print.add(4)
-        case .failed: print.add(5)
-        case .disagrees, .stripesDisagree: print.add(6)
-        case .neverGranted: print.add(7)
+        case nil: hash.add(0)
+        case .released: hash.add(1)
+        case .timedOut: hash.add(2)
+        case .cancelled: hash.add(3)
+        case .unavailable: hash.add(4)
+        case .failed: hash.add(5)
+        case .disagrees, .stripesDisagree: hash.add(6)
+        case .neverGranted: hash.add(7)
         }
-        print.add(machine.hasDeparted)
-        print.add(machine.hasWaited)
-        print.add(machine.mayHaveTwoNodes)
+        hash.add(machine.hasDeparted)
+        hash.add(machine.hasWaited)
+        hash.add(machine.mayHaveTwoNodes)
         if vacancyRules != nil {
-            print.add(machine.isVacant)
-            if let name = machine.firstNode?.string { add(name, to: &print) } else { print.add(1) }
+            hash.add(machine.isVacant)
+            if let name = machine.firstNode?.string { add(name, to: &hash) } else { hash.add(1) }
         }
-        print.add(machine.parentIsOurs.map { $0 ? 1 : 2 } ?? 3)
+        hash.add(machine.parentIsOurs.map { $0 ? 1 : 2 } ?? 3)
         if machine.policy.claim != .exclusive {
-            print.add(machine.policy.claim == .read ? 1 : 2)
-            print.add(machine.parentPermits == nil)
-            print.add(machine.poke.map { $0 == .due ? 1 : 2 } ?? 3)
-            print.add(machine.replacement.map { $0.isUnderway ? 1 : 2 } ?? 3)
+            hash.add(machine.policy.claim == .read ? 1 : 2)
+            hash.add(machine.parentPermits == nil)
+            hash.add(machine.poke.map { $0 == .due ? 1 : 2 } ?? 3)
+            hash.add(machine.replacement.map { $0.isUnderway ? 1 : 2 } ?? 3)
         }
         var sum: UInt64 = 0
         for (name, removal) in machine.strays {
-            var one = print.fresh
+            var one = hash.fresh
             add(name, to: &one)
             one.add(removal.isUnderway)
             one.add(removal.recording)
             sum &+= one.value
         }
         machine.watches.forEach { name, progress in
-            var one = print.fresh
+            var one = hash.fresh
             add(name, to: &one)
             switch progress {
             case .asked: one.add(12)
@@ -76,79 +76,79 @@ extension SmallWorld {
             }
             sum &+= one.value
         }
-        print.add(sum)
+        hash.add(sum)
     }
 
-    private func add(_ phase: QueueMachine.Phase, to print: inout Fingerprint) {
+    private func add(_ phase: QueueMachine.Phase, to hash: inout Fingerprint) {
         switch phase {
-        case .idle: print.add(1)
+        case .idle: hash.add(1)
         case .stalled(let step):
-            print.add(2)
-            add(step, to: &print)
+            hash.add(2)
+            add(step, to: &hash)
         case .resting(let step):
-            print.add(3)
-            add(step, to: &print)
+            hash.add(3)
+            add(step, to: &hash)
         case .entering(let created, let listed):
-            print.add(4)
-            add(created?.map { .created($0) }, to: &print)
-            add(listed?.map { .names($0.contenders.map(\.string)) }, to: &print)
-        case .makingParents: print.add(5)
+            hash.add(4)
+            add(created?.map { .created($0) }, to: &hash)
+            add(listed?.map { .names($0.contenders.map(\.string)) }, to: &hash)
+        case .makingParents: hash.add(5)
         case .listing(let own):
-            print.add(6)
-            add(own, to: &print)
+            hash.add(6)
+            add(own, to: &hash)
         case .waiting(let wait):
-            print.add(7)
-            add(wait.own, to: &print)
-            add(wait.predecessor.string, to: &print)
-            if let forerunner = wait.forerunner { add(forerunner.string, to: &print) } else { print.add(1) }
-            for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isLooking] { print.add(flag) }
+            hash.add(7)
+            add(wait.own, to: &hash)
+            add(wait.predecessor.string, to: &hash)
+            if let forerunner = wait.forerunner { add(forerunner.string, to: &hash) } else { hash.add(1) }
+            for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isLooking] { hash.add(flag) }
         case .proving(let own):
-            print.add(8)
-            add(own, to: &print)
+            hash.add(8)
+            add(own, to: &hash)
         case .held(let own, let isLost):
-            print.add(isLost ? 9 : 10)
-            add(own, to: &print)
+            hash.add(isLost ? 9 : 10)
+            add(own, to: &hash)
         case .recovering(let passed, let listed, let isSecondLook):
-            print.add(isSecondLook ? 11 : 12)
-            add(passed?.map { .done }, to: &print)
-            add(listed?.map { .names($0.contenders.map(\.string)) }, to: &print)
+            hash.add(isSecondLook ? 11 : 12)
+            add(passed?.map { .done }, to: &hash)
+            add(listed?.map { .names($0.contenders.map(\.string)) }, to: &hash)
         case .adopting(let name, let queue):
-            print.add(13)
-            add(name, to: &print)
-            add(queue.contenders.map(\.string), to: &print)
-        case .leaving: print.add(14)
-        case .betweenSessions: print.add(15)
-        case .ended: print.add(16)
+            hash.add(13)
+            add(name, to: &hash)
+            add(queue.contenders.map(\.string), to: &hash)
+        case .leaving: hash.add(14)
+        case .betweenSessions: hash.add(15)
+        case .ended: hash.add(16)
         case .front(let own):
-            print.add(17)
-            add(own, to: &print)
+            hash.add(17)
+            add(own, to: &hash)
         }
     }
 
-    /// What has been answered so far.
-    private func add(_ answer: Result<Answer, RequestFailure>?, to print: inout Fingerprint) {
-        guard let answer else { return print.add(1) }
-        add(answer.mapError { SmallPacket.Refused(code: $0.code) }, to: &print)
+    /// Adds a response, or a marker if it has not arrived yet.
+    private func add(_ answer: Result<Answer, RequestFailure>?, to hash: inout Fingerprint) {
+        guard let answer else { return hash.add(1) }
+        add(answer.mapError { SmallPacket.Refused(code: $0.code) }, to: &hash)
     }
 
-    private func add(_ step: QueueMachine.Step, to print: inout Fingerprint) {
+    private func add(_ step: QueueMachine.Step, to hash: inout Fingerprint) {
         switch step {
-        case .enter: print.add(1)
-        case .makeParents: print.add(2)
+        case .enter: hash.add(1)
+        case .makeParents: hash.add(2)
         case .list(let own):
-            print.add(3)
-            add(own, to: &print)
+            hash.add(3)
+            add(own, to: &hash)
         case .prove(let own):
-            print.add(4)
-            add(own, to: &print)
-        case .recover(let isSecondLook): print.add(isSecondLook ? 5 : 6)
+            hash.add(4)
+            add(own, to: &hash)
+        case .recover(let isSecondLook): hash.add(isSecondLook ? 5 : 6)
         case .adopt(let name, let queue):
-            print.add(7)
-            add(name, to: &print)
-            add(queue.contenders.map(\.string), to: &print)
+            hash.add(7)
+            add(name, to: &hash)
+            add(queue.contenders.map(\.string), to: &hash)
         case .listAndWatch(let own):
-            print.add(8)
-            add(own, to: &print)
+            hash.add(8)
+            add(own, to: &hash)
         }
     }
 }

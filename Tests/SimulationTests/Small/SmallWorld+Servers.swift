@@ -10,38 +10,40 @@ extension SmallWorld {
         log.append(SmallLogged(change: change, failure: failure, origin: Int8(origin)))
     }
 
-    mutating func commit(_ inquiry: Inquiry, _ ask: SmallAsk, of client: Int, isStraggler: Bool = false) {
+    mutating func commit(_ operation: Inquiry, _ clientRequest: SmallAsk, of client: Int, isStraggler: Bool = false) {
         let origin = isStraggler ? -1 : client
-        func refuse(_ code: ZooKeeperError.Code) { append(.none, failure: code, origin: origin) }
-        guard !expired.contains(clients[client].session) else { return refuse(.sessionExpired) }
-        switch inquiry {
+        func reject(_ code: ZooKeeperError.Code) { append(.none, failure: code, origin: origin) }
+        guard !expired.contains(clients[client].session) else { return reject(.sessionExpired) }
+        switch operation {
         case .ofMachine(.create(let prefix)):
-            guard tree.hasParent else { return refuse(.noNode) }
+            guard tree.hasParent else { return reject(.noNode) }
             zxid += 1
             let claim = Name.claim(ofPrefix: prefix)
-            let name = Name(contender: ask.contender, entry: ask.entry, sequence: tree.nextSequence, claim: claim)
+            let name = Name(
+                contender: clientRequest.contender, entry: clientRequest.entry, sequence: tree.nextSequence,
+                claim: claim)
             append(.create(.init(name: name, czxid: zxid, session: clients[client].session)), origin: origin)
-            let contestant = contestants[Int(ask.contender)]
-            if contestant.isOver, contestant.entry == ask.entry, !contestant.isLost {
-                verdict = verdict ?? "c\(ask.contender) has ended, and its node is created"
+            let contestant = contestants[Int(clientRequest.contender)]
+            if contestant.isOver, contestant.entry == clientRequest.entry, !contestant.isLost {
+                violation = violation ?? "c\(clientRequest.contender) has already ended, but its znode was created"
             }
         case .ofMachine(.makeParents):
             append(tree.hasParent ? .none : .makeParent, origin: origin)
         case .ofMachine(.delete(let string, let recording)):
             let name = Name(string)
-            guard tree.contains(name) else { return refuse(.noNode) }
+            guard tree.contains(name) else { return reject(.noNode) }
             append(.delete(name, recording: recording), origin: origin)
         case .ofMachine(.prove(let string, _)):
-            tree.contains(Name(string)) ? append(.none, origin: origin) : refuse(.noNode)
+            tree.contains(Name(string)) ? append(.none, origin: origin) : reject(.noNode)
         case .ofMachine(.flush):
-            tree.hasParent ? append(.none, origin: origin) : refuse(.noNode)
+            tree.hasParent ? append(.none, origin: origin) : reject(.noNode)
         case .ofMachine(.poke(let string)):
             let name = Name(string)
-            tree.contains(name) ? append(.write(name), origin: origin) : refuse(.noNode)
+            tree.contains(name) ? append(.write(name), origin: origin) : reject(.noNode)
         case .ofMachine(.replace(let string, let reader)):
             let name = Name(string)
-            guard !tree.contains(Name(reader)) else { return refuse(.nodeExists) }
-            guard tree.contains(name) else { return refuse(.noNode) }
+            guard !tree.contains(Name(reader)) else { return reject(.nodeExists) }
+            guard tree.contains(name) else { return reject(.noNode) }
             zxid += 1
             append(
                 .replace(name, .init(name: Name(reader), czxid: zxid, session: clients[client].session)), origin: origin
@@ -54,65 +56,66 @@ extension SmallWorld {
 
     // MARK: A client's server
 
-    /// The next request arrives at the client's server. A write is forwarded at once, whatever is ahead of it.
+    /// Delivers the client's next request to its server. A write is forwarded to the leader immediately, even if
+    /// earlier requests are pending.
     mutating func serve(_ client: Int) {
-        let ask = clients[client].toServer.removeFirst()
-        servers[client].pending.append(ask)
-        if ask.inquiry.isWrite { commit(ask.inquiry, ask, of: client) }
-        answerReads(client)
+        let clientRequest = clients[client].toServer.removeFirst()
+        servers[client].pending.append(clientRequest)
+        if clientRequest.operation.isWrite { commit(clientRequest.operation, clientRequest, of: client) }
+        respondToReads(client)
     }
 
     mutating func apply(_ client: Int) {
         let logged = log[servers[client].applied]
         servers[client].applied += 1
-        let gone: [Name]
+        let deletedNames: [Name]
         switch logged.change {
-        case .delete(let name, _), .replace(let name, _): gone = [name]
-        case .close(let session): gone = servers[client].tree.nodes.filter { $0.session == session }.map(\.name)
-        default: gone = []
+        case .delete(let name, _), .replace(let name, _): deletedNames = [name]
+        case .close(let session): deletedNames = servers[client].tree.nodes.filter { $0.session == session }.map(\.name)
+        default: deletedNames = []
         }
         servers[client].tree.apply(logged.change)
-        for name in gone where servers[client].watches.contains(name) {
+        for name in deletedNames where servers[client].watches.contains(name) {
             servers[client].watches.removeAll { $0 == name }
             if clients[client].isConnected { clients[client].toClient.append(.deleted(name)) }
         }
         switch logged.change {
-        case .write(let name): tell(client, .changed(name), of: name)
-        case .delete(_, recording: true): tell(client, .changed(.parent), of: .parent)
-        case .removeParent: tell(client, .deleted(.parent), of: .parent)
+        case .write(let name): fireWatch(client, .changed(name), of: name)
+        case .delete(_, recording: true): fireWatch(client, .changed(.parent), of: .parent)
+        case .removeParent: fireWatch(client, .deleted(.parent), of: .parent)
         default: break
         }
-        if !gone.isEmpty || logged.change.creates { tell(client, .changed(.everybody), of: .everybody) }
+        if !deletedNames.isEmpty || logged.change.creates { fireWatch(client, .changed(.everybody), of: .everybody) }
         if case .close(clients[client].session) = logged.change, clients[client].isConnected { return lose(client) }
         guard Int(logged.origin) == client, clients[client].isConnected else { return }
-        let ask = servers[client].pending.removeFirst()
+        let clientRequest = servers[client].pending.removeFirst()
         if let failure = logged.failure {
-            clients[client].toClient.append(.answer(ask, .failure(.init(code: failure))))
+            clients[client].toClient.append(.answer(clientRequest, .failure(.init(code: failure))))
         } else if case .create(let node) = logged.change {
             let own = QueueMachine.Own(name: node.name.string, czxid: Int64(node.czxid))
-            clients[client].toClient.append(.answer(ask, .success(.created(own))))
+            clients[client].toClient.append(.answer(clientRequest, .success(.created(own))))
         } else {
-            clients[client].toClient.append(.answer(ask, .success(.done)))
+            clients[client].toClient.append(.answer(clientRequest, .success(.done)))
         }
-        answerReads(client)
+        respondToReads(client)
     }
 
-    private mutating func tell(_ client: Int, _ packet: SmallPacket, of name: Name) {
+    private mutating func fireWatch(_ client: Int, _ packet: SmallPacket, of name: Name) {
         guard let index = servers[client].watches.firstIndex(of: name) else { return }
         servers[client].watches.remove(at: index)
         if clients[client].isConnected { clients[client].toClient.append(packet) }
     }
 
-    private mutating func answerReads(_ client: Int) {
-        while let ask = servers[client].pending.first, !ask.inquiry.isWrite {
+    private mutating func respondToReads(_ client: Int) {
+        while let clientRequest = servers[client].pending.first, !clientRequest.operation.isWrite {
             servers[client].pending.removeFirst()
-            clients[client].toClient.append(.answer(ask, read(ask.inquiry, client)))
+            clients[client].toClient.append(.answer(clientRequest, read(clientRequest.operation, client)))
         }
     }
 
-    private mutating func read(_ inquiry: Inquiry, _ client: Int) -> Result<Answer, SmallPacket.Refused> {
+    private mutating func read(_ operation: Inquiry, _ client: Int) -> Result<Answer, SmallPacket.Refused> {
         let tree = servers[client].tree
-        switch inquiry {
+        switch operation {
         case .ofMachine(.list) where tree.hasParent: return .success(.names(tree.nodes.map(\.name.string)))
         case .ofMachine(.listAndWatch) where tree.hasParent:
             if !servers[client].watches.contains(.everybody) { servers[client].watches.append(.everybody) }

@@ -2,59 +2,62 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Watches that contenders of one session share, as `Session.joinWatch` has them do.
+/// Models how `Session.joinWatch` shares watches between contenders of one session.
 extension SmallWorld {
     enum Sharing {
         case isSet(QueueMachine.Event?)
-        case isAsked
+        case isPending
     }
 
-    /// `nil`: a request is needed, or it is about something else.
+    /// Shares an existing or pending watch if possible. Returns `nil` if a request must be sent or the action is not a
+    /// watch.
     mutating func join(_ number: Int, _ action: QueueMachine.Action) -> Sharing? {
-        guard let inquiry = Inquiry(action), let name = inquiry.joinable, !contestants[number].machine.isOwn(name)
+        guard let operation = Inquiry(action), let name = operation.joinable, !contestants[number].machine.isOwn(name)
         else {
             return nil
         }
         let client = contestants[number].client
-        let ask = SmallAsk(contender: UInt8(number), entry: contestants[number].entry, inquiry: inquiry)
+        let clientRequest = SmallAsk(contender: UInt8(number), entry: contestants[number].entry, operation: operation)
         let isSet = clients[client].watches.contains { $0.name == Name(name) && $0.isCurrent }
-        guard isSet || isAsked(inquiry, client) else { return nil }
+        guard isSet || isPending(operation, client) else { return nil }
         note("c\(number) shares the watch on \(name)")
         watchesJoined += 1
         if isSet {
-            clients[client].watches.append(.init(ask: ask, name: Name(name)))
+            clients[client].watches.append(.init(clientRequest: clientRequest, name: Name(name)))
         } else if !joinsWatchesTooEarly {
-            clients[client].followers.append(ask)
+            clients[client].followers.append(clientRequest)
         }
         if isSet, tellsOfWatchesLate {
-            contestants[number].untold.append(inquiry)
-            return .isAsked
+            contestants[number].untold.append(operation)
+            return .isPending
         }
-        return isSet || joinsWatchesTooEarly ? .isSet(inquiry.event(.success(.done))) : .isAsked
+        return isSet || joinsWatchesTooEarly ? .isSet(operation.event(.success(.done))) : .isPending
     }
 
-    private func isAsked(_ inquiry: Inquiry, _ client: Int) -> Bool {
-        clients[client].outstanding.contains { $0.inquiry == inquiry }
-            || clients[client].parked.contains { $0.inquiry == inquiry }
+    private func isPending(_ operation: Inquiry, _ client: Int) -> Bool {
+        clients[client].outstanding.contains { $0.operation == operation }
+            || clients[client].parked.contains { $0.operation == operation }
     }
 
-    /// An answer is there, and has been told to whoever asked.
-    mutating func answerFollowers(of inquiry: Inquiry, _ answer: Result<Answer, RequestFailure>, _ client: Int) {
-        guard let name = inquiry.joinable, !clients[client].followers.isEmpty else { return }
-        let following = clients[client].followers.filter { $0.inquiry == inquiry }
-        clients[client].followers.removeAll { $0.inquiry == inquiry }
-        for ask in following {
-            if case .success = answer { clients[client].watches.append(.init(ask: ask, name: Name(name))) }
-            guard contestants[Int(ask.contender)].entry == ask.entry else { continue }
-            post(Int(ask.contender), inquiry.event(answer))
+    /// Passes the response to a watch request on to the contenders that share it. The sender has already received it.
+    mutating func answerFollowers(of operation: Inquiry, _ answer: Result<Answer, RequestFailure>, _ client: Int) {
+        guard let name = operation.joinable, !clients[client].followers.isEmpty else { return }
+        let following = clients[client].followers.filter { $0.operation == operation }
+        clients[client].followers.removeAll { $0.operation == operation }
+        for clientRequest in following {
+            if case .success = answer {
+                clients[client].watches.append(.init(clientRequest: clientRequest, name: Name(name)))
+            }
+            guard contestants[Int(clientRequest.contender)].entry == clientRequest.entry else { continue }
+            post(Int(clientRequest.contender), operation.event(answer))
         }
     }
 
-    /// Those who waited for the answer to a question that is over without one.
+    /// Fails the contenders that share a watch request that ended without a response.
     mutating func disappointFollowers(_ client: Int) {
         let all = clients[client].followers
-        let lost = all.filter { !isAsked($0.inquiry, client) }
-        clients[client].followers = all.filter { isAsked($0.inquiry, client) }
-        for ask in lost { fail(ask, .connectionLost, isSent: true) }
+        let lost = all.filter { !isPending($0.operation, client) }
+        clients[client].followers = all.filter { isPending($0.operation, client) }
+        for clientRequest in lost { fail(clientRequest, .connectionLost, isSent: true) }
     }
 }

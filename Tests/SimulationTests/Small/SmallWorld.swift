@@ -2,11 +2,13 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The smallest world in which the queue can go wrong, for the exhaustive search: a leader's log, a server for each client that applies it
-/// as late as it likes, connections that break, sessions that expire, and contenders that run the production machine.
+/// A minimal model for the exhaustive search that can still expose bugs in the queue protocol.
 ///
-/// There is no clock: whatever may happen next may happen now, and a lease is a mere flag that is down before its session expires. That
-/// it is, is shown by the schedules in time, which run the lease clock itself.
+/// It has a leader's log, one server per client that applies the log after an arbitrary delay, and contenders that run
+/// the production state machine. Connections can break and sessions can expire.
+///
+/// There is no clock, so any enabled step can happen next. A lease is a flag that is cleared before its session
+/// expires. The timed schedules in ``World`` justify this assumption by running the real lease clock.
 struct SmallWorld {
     struct Bounds: Hashable, Sendable {
         /// The client of each contender.
@@ -16,24 +18,24 @@ struct SmallWorld {
         var givingUp = 1
         var deletions = 0
         var reapings = 0
-        /// How many writes a server may be behind.
+        /// The maximum number of writes by which a server can lag behind the leader.
         var lag = 2
         var hasParent = true
-        /// What each contender asks for; none: the whole, all of them.
+        /// The policy of each contender. If empty, all contenders request an exclusive lock.
         var policies: [QueuePolicy] = []
-        /// How many writers that hold become readers.
+        /// The maximum number of writers that downgrade while holding the lock.
         var downgrades = 0
-        /// The clients save the listing where they are known to be alone; see `Vacancy`.
+        /// If set, clients skip listing the queue when they know it to be uncontended. See `UncontendedFastPath`.
         var vacancy: Vacancy.Rules?
-        /// The first client has been alone before, and has just left.
+        /// Whether the first client starts as if it had just released the lock after an uncontended acquisition.
         var hasJustLeft = false
-        /// A watch that was asked for is as good as one that is set.
+        /// An injected bug: a watch is treated as set while its request is still pending.
         var joinsWatchesTooEarly = false
-        /// That a watch is set is told behind whatever comes meanwhile.
+        /// An injected bug: other events can overtake the confirmation that a shared watch is set.
         var tellsOfWatchesLate = false
-        /// A contender's znode may be read by its own client alone.
+        /// Whether contender znodes are readable only by the client that created them.
         var isPrivate = false
-        /// Take states for one that differ only in which client is which.
+        /// Whether to merge states that differ only by a permutation of the clients.
         var isSymmetric = true
     }
 
@@ -49,9 +51,10 @@ struct SmallWorld {
 
     let rules: QueueRules
     let lag: Int
-    /// Of a semaphore.
+    /// The total number of permits, if the lock is a semaphore.
     let permits: Int?
-    /// Clients may change places: all have as many contenders, and a sequence number stands for one znode only.
+    /// Whether clients are interchangeable. This requires that all have the same number of contenders and that no
+    /// sequence number is reused.
     let isSymmetric: Bool
     let vacancyRules: Vacancy.Rules?
     let joinsWatchesTooEarly: Bool
@@ -72,13 +75,13 @@ struct SmallWorld {
     var deletions: Int
     var reapings: Int
     var downgrades: Int
-    var verdict: String?
-    /// To who has not asked who else is there.
+    var violation: String?
+    /// The number of grants to contenders that did not list the queue.
     var grantsWithoutList = 0
-    /// For which nobody was asked.
+    /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
-    /// For the trace of a run that is repeated.
-    var story: [String]?
+    /// The trace, which is recorded only when a run is replayed.
+    var trace: [String]?
 
     init(_ bounds: Bounds, rules: QueueRules = .sound) {
         self.rules = rules
@@ -104,26 +107,27 @@ struct SmallWorld {
             tree.hasParent = true
             for index in servers.indices { servers[index].tree.hasParent = true }
         }
-        if bounds.hasJustLeft { haveLeft() }
+        if bounds.hasJustLeft { setUpRecentRelease() }
     }
 
-    /// The first node is gone, and the client that has made it watches the path since it was there.
-    private mutating func haveLeft() {
+    /// Sets up the state in which the first client has created and deleted the first znode, and has watched the lock
+    /// path since before the deletion.
+    private mutating func setUpRecentRelease() {
         tree.nextSequence = 1
         for index in servers.indices { servers[index].tree.nextSequence = 1 }
         _ = clients[0].vacancy?.made(0, last: 0)
         if let attempt = clients[0].vacancy?.wantsWatch() {
             servers[0].watches.append(.parent)
-            let ask = SmallAsk(contender: 0, entry: 0, inquiry: .watchParent(attempt: attempt))
-            clients[0].watches.append(.init(ask: ask, name: .parent))
+            let clientRequest = SmallAsk(contender: 0, entry: 0, operation: .watchParent(attempt: attempt))
+            clients[0].watches.append(.init(clientRequest: clientRequest, name: .parent))
             clients[0].vacancy?.watchIsSet(attempt)
         }
         clients[0].vacancy?.left(0)
     }
 
-    // MARK: What may happen
+    // MARK: Enabled steps
 
-    /// Everything that may happen now. Faults come last.
+    /// The steps that can happen now, excluding ``faults``.
     var steps: [Step] {
         var steps: [Step] = []
         for (index, contestant) in contestants.enumerated() {
@@ -132,7 +136,7 @@ struct SmallWorld {
             if contestant.isInBody { steps.append(.endBody(number)) }
             if !contestant.untold.isEmpty { steps.append(.tellOfWatch(number)) }
             for (index, pause) in contestant.pauses.enumerated() {
-                // Long enough for stragglers to be gone.
+                // This pause is long enough to outlast any writes still in flight from a lost connection.
                 if pause.pause == .untilStragglersAreGone, !clients[contestant.client].stragglers.isEmpty { continue }
                 steps.append(.pause(number, index))
             }
@@ -140,7 +144,7 @@ struct SmallWorld {
         let mayWrite = log.count < lag
         for (index, client) in clients.enumerated() {
             let number = UInt8(index)
-            if let next = client.toServer.first, mayWrite || !next.inquiry.isWrite { steps.append(.serve(number)) }
+            if let next = client.toServer.first, mayWrite || !next.operation.isWrite { steps.append(.serve(number)) }
             if servers[index].applied < log.count { steps.append(.apply(number)) }
             if !client.toClient.isEmpty { steps.append(.deliver(number)) }
             if !client.stragglers.isEmpty, mayWrite { steps.append(.straggle(number)) }
@@ -157,7 +161,7 @@ struct SmallWorld {
         return steps
     }
 
-    /// What goes wrong, as far as the bounds allow it still.
+    /// The faults that can occur now within the remaining bounds.
     var faults: [Step] {
         var steps: [Step] = []
         let mayWrite = log.count < lag
@@ -189,7 +193,7 @@ struct SmallWorld {
     }
 
     mutating func take(_ step: Step) {
-        story?.append("* \(step)")
+        trace?.append("* \(step)")
         switch step {
         case .enter(let number): enter(Int(number))
         case .giveUp(let number):
@@ -206,8 +210,8 @@ struct SmallWorld {
             breaks -= 1
             lose(Int(number))
         case .straggle(let number):
-            let ask = clients[Int(number)].stragglers.removeFirst()
-            commit(ask.inquiry, ask, of: Int(number), isStraggler: true)
+            let clientRequest = clients[Int(number)].stragglers.removeFirst()
+            commit(clientRequest.operation, clientRequest, of: Int(number), isStraggler: true)
         case .reconnect(let number, let isCatchingUp): reconnect(Int(number), isCatchingUp)
         case .lapse(let number):
             expiries -= 1
@@ -228,20 +232,21 @@ struct SmallWorld {
             downgrades -= 1
             post(Int(number), .downgrade)
         case .tellOfWatch(let number):
-            let inquiry = contestants[Int(number)].untold.removeFirst()
-            post(Int(number), inquiry.event(.success(.done)))
+            let operation = contestants[Int(number)].untold.removeFirst()
+            post(Int(number), operation.event(.success(.done)))
         }
         trim()
     }
 
-    /// Forgets what all servers have applied.
+    /// Discards the log entries that all servers have applied.
     private mutating func trim() {
         guard let least = servers.map(\.applied).min(), least > 0 else { return }
         log.removeFirst(least)
         for index in servers.indices { servers[index].applied -= least }
     }
 
-    /// What is wrong when everything has been heard and answered, and only bodies go on: somebody waits for what is free.
+    /// Returns a violation if no messages are in flight, only bodies are still running, and a contender is waiting
+    /// although it is eligible for the lock.
     func verdictInPeace(_ steps: [Step]) -> String? {
         for step in steps {
             guard case .endBody = step else { return nil }
@@ -255,7 +260,8 @@ struct SmallWorld {
         return nil
     }
 
-    /// One ahead that a contender must not hold beside: said here once more, apart from the production code.
+    /// Returns a znode ahead of `name` that conflicts with `policy`. The rule is implemented independently of the
+    /// production code.
     func inTheWay(of policy: QueuePolicy, _ name: Name, passing: (SmallTree.Node) -> Bool = { _ in false }) -> Name? {
         let ahead = tree.nodes.filter { $0.name.sequence < name.sequence && !passing($0) }.map(\.name)
         switch policy.claim {
@@ -267,15 +273,15 @@ struct SmallWorld {
         }
     }
 
-    /// What is wrong when nothing but faults can happen any more.
+    /// The violation, if any, in a state in which only faults can still occur.
     var verdictAtRest: String? {
         for (index, contestant) in contestants.enumerated() where !contestant.isOver {
             return "c\(index) is stuck in \(contestant.machine.phase)"
         }
-        return tree.nodes.isEmpty ? nil : "left at the end: \(tree.nodes.map(\.name.string))"
+        return tree.nodes.isEmpty ? nil : "znodes left behind: \(tree.nodes.map(\.name.string))"
     }
 
     mutating func note(_ text: @autoclosure () -> String) {
-        if story != nil { story?.append("  " + text()) }
+        if trace != nil { trace?.append("  " + text()) }
     }
 }

@@ -3,7 +3,7 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// What has to be the same.
+/// Compares the responses, events and data trees of the two models.
 extension Twin {
     mutating func differ(_ text: String) {
         difference = difference ?? text
@@ -11,7 +11,7 @@ extension Twin {
 
     mutating func deliver(_ number: Int, _ packet: SmallPacket?) {
         comparisons += 1
-        guard let packet else { return differ("nothing arrives") }
+        guard let packet else { return differ("the small world has no packet to deliver") }
         if case .deleted(let name) = packet, let index = clients[number].events.firstIndex(of: name.string) {
             clients[number].events.remove(at: index)
             return
@@ -19,59 +19,71 @@ extension Twin {
         while let theirs = model.deliver(.toClient(clients[number].connection)) {
             switch (theirs, packet) {
             case (.event(let event), .deleted(let name)) where event.kind == .deleted:
-                // Watches that are set again fire in an order of their own.
+                // Watches that are restored after a reconnect may fire in a different order.
                 if event.path.name == name.string { return }
                 clients[number].events.append(String(event.path.name))
             case (.event(let event), .changed(.parent)) where event.kind == .dataChanged && event.path == World.path:
                 return
-            case (.answer(let request, _, let result), .answer(let ask, let ours)):
-                return compare(number, asks[request], ask, result, ours)
+            case (.answer(let request, _, let result), .answer(let clientRequest, let ours)):
+                return compare(number, requests[request], clientRequest, result, ours)
             case (.watchesSet, _): continue
-            default: return differ("client \(number) gets \(theirs), and \(packet)")
+            default:
+                return differ(
+                    "client \(number) receives \(theirs) from the ensemble, but \(packet) from the small world")
             }
         }
-        differ("client \(number) gets nothing, and \(packet)")
+        differ("client \(number) receives nothing from the ensemble, but \(packet) from the small world")
     }
 
     private mutating func compare(
-        _ number: Int, _ asked: SmallAsk?, _ ask: SmallAsk, _ theirs: Result<Reply, Refusal>,
+        _ number: Int, _ expected: SmallAsk?, _ clientRequest: SmallAsk, _ theirs: Result<Reply, Refusal>,
         _ ours: Result<Answer, SmallPacket.Refused>
     ) {
-        guard let asked, (asked.contender, asked.entry, asked.inquiry) == (ask.contender, ask.entry, ask.inquiry) else {
-            return differ("client \(number) gets an answer to \(String(describing: asked)), and to \(ask)")
+        guard let expected,
+            (expected.contender, expected.entry, expected.operation) == (
+                clientRequest.contender, clientRequest.entry, clientRequest.operation
+            )
+        else {
+            return differ(
+                "client \(number) receives the response to \(String(describing: expected)) instead of \(clientRequest)")
         }
         var theirs = theirs.map { Answer($0, in: clients[number].session) }
-        // As `World` does: one create makes the path.
-        if case .ofMachine(.makeParents) = ask.inquiry, case .failure(let refusal) = theirs, refusal.code == .nodeExists
+        // As in `World`, a single create is enough for the lock path, and an existing path counts as success.
+        if case .ofMachine(.makeParents) = clientRequest.operation, case .failure(let refusal) = theirs,
+            refusal.code == .nodeExists
         {
             theirs = .success(.done)
         }
         switch (theirs, ours) {
         case (.failure(let refusal), .failure(let refused)) where refusal.code == refused.code: return
-        // Whoever watches, deletes or checks looks for success only.
+        // For watch, delete and check requests, only success matters.
         case (.success, .success(.done)): return
         case (.success(.created(let theirs)), .success(.created(let ours))) where theirs.name == ours.name:
-            // A token that is known has to be the same one, and a new one larger than all.
+            // A known token must always map to the same ensemble token, and a new token must be larger than all earlier
+            // ones.
             if let known = tokens[ours.czxid] {
-                return known == theirs.czxid ? () : differ("another token for \(ours)")
+                return known == theirs.czxid ? () : differ("the tokens differ for \(ours)")
             }
             tokens[ours.czxid] = theirs.czxid
         case (.success(.names(let theirs)), .success(.names(let ours))) where Set(theirs) == Set(ours): return
         case (.success(.data(let theirs)), .success(.data(let ours))) where theirs == ours: return
         case (.success(.node(let token, let isTheirs)), .success(.node(let czxid, let isOurs)))
         where isTheirs == isOurs && tokens[czxid, default: token] == token: return
-        default: differ("c\(ask.contender) asks \(ask.inquiry), and is answered \(theirs), and \(ours)")
+        default:
+            differ(
+                "c\(clientRequest.contender) sent \(clientRequest.operation): the ensemble returned \(theirs), the small world \(ours)"
+            )
         }
     }
 
-    /// When all has come to an end: nobody is told of anything that the other world knows nothing of.
+    /// Checks at the end of a run that the ensemble has no undelivered events that the small world did not produce.
     mutating func finish() {
         for number in clients.indices where small.clients[number].isConnected {
             var events = clients[number].events
             while let packet = model.deliver(.toClient(clients[number].connection)) {
                 if packet != .watchesSet { events.append("\(packet)") }
             }
-            if !events.isEmpty { differ("client \(number) gets \(events), and nothing") }
+            if !events.isEmpty { differ("client \(number) receives \(events) only from the ensemble") }
         }
     }
 
@@ -84,19 +96,23 @@ extension Twin {
         if let tree = model.members[leader]?.tree { compare(tree, small.tree, "after \(step) the leader") }
     }
 
-    private mutating func compare(_ theirs: DataTree, _ ours: SmallTree, _ who: String) {
+    private mutating func compare(_ theirs: DataTree, _ ours: SmallTree, _ context: String) {
         let parent = theirs.nodes[World.path]
-        guard (parent != nil) == ours.hasParent else { return differ("\(who): the path is there for one only") }
+        guard (parent != nil) == ours.hasParent else {
+            return differ("\(context): the lock path exists in only one model")
+        }
         let names = parent?.children.map { String($0.name) }.sorted() ?? []
         guard names == ours.nodes.map(\.name.string).sorted() else {
-            return differ("\(who) has \(names), and \(ours.nodes.map(\.name.string).sorted())")
+            return differ(
+                "\(context) has \(names) in the ensemble, but \(ours.nodes.map(\.name.string).sorted()) in the small world"
+            )
         }
         for node in ours.nodes {
             let owner = theirs.nodes[World.path.appending(unchecked: node.name.string)]?.stat.ephemeralOwner
-            if owner != sessions[node.session] { differ("\(who): another owner of \(node.name.string)") }
+            if owner != sessions[node.session] { differ("\(context): the owners differ for \(node.name.string)") }
         }
         guard let parent else { return }
         let head = ours.record.flatMap { ContenderName($0.string) }
-        if ParentData(parent.data) != .ours(lastHead: head) { differ("\(who): another word in the parent") }
+        if ParentData(parent.data) != .ours(lastHead: head) { differ("\(context): the parent's data differs") }
     }
 }

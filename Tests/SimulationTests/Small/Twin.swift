@@ -3,26 +3,30 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// A small world, and the ensemble of the schedules that is made to do the same: what one answers, the other has to answer.
+/// Runs a ``SmallWorld`` in lockstep with the ensemble model of the timed schedules, and checks that both return the
+/// same responses.
 ///
-/// Contenders live in the small world alone. What they ask for is asked at both, and each step of the small world's servers is one or
-/// more messages of the ensemble. There each client has two members to go to in turns, as what was sent before by way of the other one is
-/// refused then; further members make the quorum, so that a write is committed as soon as the leader has it.
+/// Contenders exist only in the small world, and their requests are sent to both models. Each step of a small-world
+/// server corresponds to one or more ensemble messages.
+///
+/// In the ensemble, each client alternates between two members when it reconnects, so that the leader rejects requests
+/// still in flight through the previous member. Additional members form the quorum, so a write commits as soon as the
+/// leader receives it.
 struct Twin {
     private(set) var small: SmallWorld
     var model: EnsembleModel
-    /// In what the two differ.
+    /// The first difference found between the two models.
     var difference: String?
-    /// Answers and events that were compared.
+    /// The number of responses and events compared.
     var comparisons = 0
 
     var clients: [Counterpart]
     private let voters: [MemberID]
     let leader = MemberID(0)
     private var lastNumber = 0
-    private var lastHand: ConnectionID?
-    var asks: [Int: SmallAsk] = [:]
-    /// The small world's tokens, and the ensemble's.
+    private var externalConnection: ConnectionID?
+    var requests: [Int: SmallAsk] = [:]
+    /// Maps the small world's tokens to the ensemble's.
     var tokens: [Int64: Int64] = [:]
     var sessions: [UInt8: Int64] = [:]
 
@@ -30,9 +34,9 @@ struct Twin {
         var members: [MemberID]
         var connection = ConnectionID(0)
         var session: Int64 = 0
-        /// The writes that the small world's server has still to apply.
+        /// The zxids of the writes that the small world's server has not applied yet.
         var ahead: [Int64] = []
-        /// What came before it was asked for.
+        /// Events that the ensemble delivered earlier than the small world.
         var events: [String] = []
 
         var member: MemberID { members[0] }
@@ -50,17 +54,18 @@ struct Twin {
         model = EnsembleModel(configuration)
         for number in clients.indices { connect(number) }
         if bounds.hasParent {
-            byHand(.create(World.path, data: ParentData.empty, mode: .container, acl: [.open]))
+            sendExternally(.create(World.path, data: ParentData.empty, mode: .container, acl: [.open]))
             for number in clients.indices { catchUp(number) }
         }
-        if bounds.hasJustLeft { haveLeft() }
+        if bounds.hasJustLeft { setUpRecentRelease() }
     }
 
-    /// The first node has come and gone, and the first client watches the path.
-    private mutating func haveLeft() {
+    /// Sets up the state in which the first znode has been created and deleted, and the first client watches the lock
+    /// path.
+    private mutating func setUpRecentRelease() {
         let node = World.path.appending(unchecked: "first-")
-        byHand(.create(node, data: [], mode: .ephemeralSequential, acl: [.open]))
-        byHand(.delete(World.path.appending(unchecked: "first-0000000000"), version: nil))
+        sendExternally(.create(node, data: [], mode: .ephemeralSequential, acl: [.open]))
+        sendExternally(.delete(World.path.appending(unchecked: "first-0000000000"), version: nil))
         for number in clients.indices { catchUp(number) }
         let connection = clients[0].connection
         model.send(.request(number: 0, .get(World.path, watch: true)), on: connection)
@@ -70,7 +75,7 @@ struct Twin {
 
     // MARK: Steps
 
-    /// Takes the step in both.
+    /// Performs the step in both models.
     mutating func take(_ step: SmallWorld.Step) {
         let before = small
         small.take(step)
@@ -88,17 +93,17 @@ struct Twin {
             if let session = sessions[small.clients[Int(number)].session] { model.expire(session) }
             committed()
         case .delete(let name):
-            byHand(.delete(World.path.appending(unchecked: name.string), version: nil))
+            sendExternally(.delete(World.path.appending(unchecked: name.string), version: nil))
         case .reap:
-            byHand(.delete(World.path, version: nil))
+            sendExternally(.delete(World.path, version: nil))
         }
         for number in clients.indices where small.clients[number].isConnected { sendNew(number) }
         compareTrees(after: step)
     }
 
-    private mutating func serve(_ number: Int, _ ask: SmallAsk?) {
+    private mutating func serve(_ number: Int, _ clientRequest: SmallAsk?) {
         model.deliver(.toMember(clients[number].connection))
-        guard ask?.inquiry.isWrite == true else { return }
+        guard clientRequest?.operation.isWrite == true else { return }
         forward(from: clients[number].member)
         committed()
     }
@@ -111,7 +116,7 @@ struct Twin {
     }
 
     private mutating func cut(_ number: Int) {
-        // What has reached the server may still reach the leader.
+        // Requests that have reached the server may still reach the leader.
         let link = Link.toMember(clients[number].connection)
         while model.links[link] != nil { model.deliver(link) }
         model.breakConnection(clients[number].connection)
@@ -122,16 +127,16 @@ struct Twin {
         let old = clients[number].member
         clients[number].members.reverse()
         if small.clients[number].session != before.session {
-            // The session has expired, and the next one begins at once.
+            // The session has expired, and a new one starts immediately.
             if open(number, session: clients[number].session) != .expired {
-                differ("client \(number) comes back with an expired session, and is taken")
+                differ("client \(number) reconnected with an expired session, but the ensemble accepted it")
             }
             connect(number)
         } else {
             let packet = open(number, session: clients[number].session)
             if case .connected(clients[number].session, _)? = packet {
             } else {
-                differ("client \(number) comes back, and is told \(String(describing: packet))")
+                differ("client \(number) tried to reconnect, but received \(String(describing: packet))")
             }
             let names = Set(before.watches.map(\.name.string)).sorted()
             let zxid = model.members[clients[number].member]?.tree.lastZxid ?? 0
@@ -146,10 +151,10 @@ struct Twin {
 
     // MARK: The ensemble
 
-    /// Begins a session.
+    /// Opens a new session.
     private mutating func connect(_ number: Int) {
         guard case .connected(let session, _)? = open(number, session: 0) else {
-            return differ("client \(number) gets no session")
+            return differ("client \(number) could not open a session")
         }
         clients[number].session = session
         sessions[small.clients[number].session] = session
@@ -167,7 +172,7 @@ struct Twin {
         return model.deliver(.toClient(connection))
     }
 
-    /// The leader gets the next write that the member has forwarded, and whatever is ahead of it.
+    /// Delivers the member's messages to the leader, up to and including the next forwarded write.
     private mutating func forward(from member: MemberID) {
         let link = Link.between(member, leader)
         while let message = model.links[link]?.first {
@@ -176,14 +181,14 @@ struct Twin {
         }
     }
 
-    /// A write has its place in the order: every server has to apply it in its time.
+    /// Commits the latest write and queues it for every client's server to apply later.
     private mutating func committed() {
         settle()
         let zxid = model.members[leader]?.leadership?.lastProposed ?? 0
         for number in clients.indices { clients[number].ahead.append(zxid) }
     }
 
-    /// The voters acknowledge what there is.
+    /// Exchanges messages between the leader and the voters until all proposals are acknowledged.
     private mutating func settle() {
         var isSettled = false
         while !isSettled {
@@ -212,27 +217,28 @@ struct Twin {
         clients[number].ahead = []
     }
 
-    private mutating func byHand(_ request: ServerRequest) {
-        if lastHand == nil, let hand = model.open(with: leader) {
-            model.send(.connect(session: 0, timeout: 40_000, lastZxid: 0), on: hand)
-            model.deliver(.toMember(hand))
+    private mutating func sendExternally(_ request: ServerRequest) {
+        if externalConnection == nil, let newConnection = model.open(with: leader) {
+            model.send(.connect(session: 0, timeout: 40_000, lastZxid: 0), on: newConnection)
+            model.deliver(.toMember(newConnection))
             settle()
-            lastHand = hand
+            externalConnection = newConnection
         }
-        guard let lastHand else { return differ("the leader takes no connection") }
-        model.send(.request(number: 0, request), on: lastHand)
-        model.deliver(.toMember(lastHand))
+        guard let externalConnection else { return differ("the leader did not accept a connection") }
+        model.send(.request(number: 0, request), on: externalConnection)
+        model.deliver(.toMember(externalConnection))
         committed()
     }
 
     private mutating func sendNew(_ number: Int) {
         let connection = clients[number].connection
         let sent = model.links[.toMember(connection)]?.count ?? 0
-        for ask in small.clients[number].toServer.dropFirst(sent) {
+        for clientRequest in small.clients[number].toServer.dropFirst(sent) {
             lastNumber += 1
-            asks[lastNumber] = ask
-            let policy = small.contestants[Int(ask.contender)].machine.policy
-            model.send(.request(number: lastNumber, ask.inquiry.request(on: World.path, policy)), on: connection)
+            requests[lastNumber] = clientRequest
+            let policy = small.contestants[Int(clientRequest.contender)].machine.policy
+            model.send(
+                .request(number: lastNumber, clientRequest.operation.request(on: World.path, policy)), on: connection)
         }
     }
 }

@@ -2,7 +2,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The children of one lock, as a server has them: names, numbers, watches that fire once.
+/// A minimal server that stores the children of one lock, with sequence numbers and one-shot watches.
 struct TurnServer {
     struct Node {
         var name: String
@@ -14,7 +14,7 @@ struct TurnServer {
         var process: Int
         var session: Int
         var node: Int
-        /// `nil`: all children.
+        /// The watched znode, or `nil` for a watch on the list of children.
         var name: String?
     }
 
@@ -35,7 +35,7 @@ struct TurnServer {
         return (QueueMachine.Own(name: name, czxid: zxid), fire { $0.name == nil })
     }
 
-    /// - Returns: `nil` when it is not there.
+    /// - Returns: The watchers that fired, or `nil` if the znode does not exist.
     mutating func delete(_ name: String, recording: Bool) -> [Watcher]? {
         guard let index = nodes.firstIndex(where: { $0.name == name }) else { return nil }
         zxid += 1
@@ -44,13 +44,13 @@ struct TurnServer {
         return fire { $0.name == nil || $0.name == name }
     }
 
-    /// All that is a session's goes, and its watches with it.
+    /// Deletes the session's znodes and watches.
     mutating func expire(_ session: Int) -> [Watcher] {
         watchers.removeAll { $0.session == session }
         return nodes.filter { $0.session == session }.flatMap { delete($0.name, recording: false) ?? [] }
     }
 
-    /// - Returns: whether there is something to watch.
+    /// - Returns: `false` if the znode to watch does not exist.
     mutating func watch(_ watcher: Watcher) -> Bool {
         guard watcher.name.map({ name in nodes.contains { $0.name == name } }) ?? true else { return false }
         watchers.append(watcher)

@@ -20,7 +20,7 @@ extension TurnWorld {
     mutating func leave(_ number: Int, _ task: Int) {
         guard case .waiting(let ticket) = processes[number].tasks[task] else { return }
         switch processes[number].machine.leave(ticket, at: now) {
-        case .left: gone(number, task)
+        case .left: finishRound(number, task)
         case .withdraws: processes[number].tasks[task] = .leaving
         case .tooLate: break
         }
@@ -32,17 +32,17 @@ extension TurnWorld {
     mutating func end(_ number: Int, _ task: Int) {
         guard case .holding(let turn) = processes[number].tasks[task] else { return }
         processes[number].lost.remove(turn)
-        gone(number, task)
+        finishRound(number, task)
         processes[number].machine.ended(turn, at: now)
         carryOut(number)
     }
 
-    private mutating func gone(_ number: Int, _ task: Int) {
+    private mutating func finishRound(_ number: Int, _ task: Int) {
         processes[number].tasks[task] = .idle
         processes[number].roundsLeft[task] -= 1
     }
 
-    // MARK: What the turn machine wants
+    // MARK: Turn machine actions
 
     mutating func carryOut(_ number: Int) {
         while case let actions = processes[number].machine.takeActions(), !actions.isEmpty {
@@ -73,21 +73,21 @@ extension TurnWorld {
             post(number, node, .release)
         case .fail(let tasks, _):
             for task in tasks {
-                gone(number, task)
+                finishRound(number, task)
                 processes[number].line.removeAll { $0 == task }
             }
         case .refuse(let task):
-            gone(number, task)
+            finishRound(number, task)
             processes[number].line.removeAll { $0 == task }
         case .look(let node): processes[number].requests.append(.look(node: node))
         case .wake(let due): processes[number].wakes.append(due)
         }
     }
 
-    // MARK: What the queue machines want
+    // MARK: Queue machine actions
 
     mutating func post(_ number: Int, _ node: Int, _ event: QueueMachine.Event) {
-        // Whose lease is over gets nothing granted, until there is another session.
+        // Once its lease has expired, a process is granted nothing until it has a new session.
         let isValid = !processes[number].isDoomed
         let actions = processes[number].contenders[node]?.handle(event, leaseIsValid: isValid) ?? []
         for action in actions { carryOut(number, node, action) }
@@ -126,10 +126,10 @@ extension TurnWorld {
         }
     }
 
-    /// Whoever left as the last has waited for this.
+    /// Finishes the withdrawal of the last waiting task, which was waiting for this grant or departure.
     private mutating func settled(_ number: Int, _ node: Int) {
         carryOut(number)
-        if let task = processes[number].leaving.removeValue(forKey: node) { gone(number, task) }
+        if let task = processes[number].leaving.removeValue(forKey: node) { finishRound(number, task) }
     }
 
     // MARK: The server
@@ -139,7 +139,7 @@ extension TurnWorld {
         let session = processes[number].session
         switch processes[number].requests.removeFirst() {
         case .look(let node):
-            // Read and watched in one; the own znode may be gone again.
+            // List the children and set the watch in one step. Our znode may already have been deleted.
             _ = server.watch(.init(process: number, session: session, node: node, name: nil))
             processes[number].answers.append(.look(node: node, isAlone: server.names.count <= 1))
         case .ask(let node, let action):
@@ -158,12 +158,12 @@ extension TurnWorld {
             return .created(.success(own))
         case .list(let step): return .listed(step: step, .success(QueueListing(server.names)))
         case .watch(let name):
-            let isThere = server.watch(.init(process: number, session: session, node: node, name: name))
-            return .watched(name, isThere ? .success(()) : .failure(RequestFailure(.noNode)))
+            let exists = server.watch(.init(process: number, session: session, node: node, name: name))
+            return .watched(name, exists ? .success(()) : .failure(RequestFailure(.noNode)))
         case .look(let step): return .looked(step: step, .success(ParentData(server.data)))
         case .prove(let own, let step):
-            let isThere = server.names.contains(own.name)
-            return .proved(step: step, isThere ? .success(()) : .failure(RequestFailure(.noNode)))
+            let exists = server.names.contains(own.name)
+            return .proved(step: step, exists ? .success(()) : .failure(RequestFailure(.noNode)))
         case .delete(let name, let recording):
             guard let fired = server.delete(name, recording: recording) else {
                 return .deleted(name: name, .failure(RequestFailure(.noNode)))
@@ -171,12 +171,12 @@ extension TurnWorld {
             tell(fired)
             return .deleted(name: name, .success(()))
         default:
-            blame("nobody asks for \(action) here")
+            blame("unexpected request in this simulation: \(action)")
             return nil
         }
     }
 
-    /// An event goes ahead of the answers that come later.
+    /// Queues the watch events, so that they are delivered before any later responses.
     mutating func tell(_ fired: [TurnServer.Watcher]) {
         for watcher in fired
         where processes[watcher.process].session == watcher.session && !processes[watcher.process].isOver {
@@ -193,7 +193,7 @@ extension TurnWorld {
         case .look(let node, let isAlone):
             if case .held(node, _) = processes[number].machine.node, !isAlone {
                 processes[number].isTold = true
-                // The turn that is under way is the first that counts.
+                // The turn in progress is the first one that counts towards the limit.
                 let before = processes[number].turns - (processes[number].machine.holder == nil ? 0 : 1)
                 processes[number].uncounted = processes[number].uncounted ?? before
             }

@@ -2,8 +2,11 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Processes whose tasks take turns, one server, and a seed that says who goes on next: the production turn machines, each with the production
-/// queue machines of its znodes. What a process asks is answered in order, and whenever the seed has it; sessions end.
+/// Simulates one server and several processes whose tasks take turns holding a lock. Each process runs the production
+/// turn machine and a production queue machine for each of its znodes.
+///
+/// The seed determines which step runs next. Each process receives its responses in order but after arbitrary delays,
+/// and sessions can expire.
 struct TurnWorld {
     typealias Machine = TurnMachine<Int>
 
@@ -35,18 +38,20 @@ struct TurnWorld {
         var roundsLeft: [Int] = []
         var previous: String?
         var hasWaited: Set<Int> = []
-        /// Who left as the last, by what it waits for.
+        /// For each znode being withdrawn, the last task to leave, which waits for the withdrawal to finish.
         var leaving: [Int: Int] = [:]
         var lost: Set<Machine.Turn> = []
         var wakes: [Duration] = []
-        /// Its session is about to end, and it knows that it cannot be sure.
+        /// Whether the lease has expired, which means that the session is about to expire too.
         var isDoomed = false
-        /// It has ended, and whatever is still asked of it gets no answer.
+        /// Whether the session has expired. Its remaining requests get no response.
         var isOver = false
-        /// Of the znode at hand: how many turns there were, and how many before the first that counts.
+        /// The number of turns taken with the current znode, and (below) how many of them do not count towards the
+        /// limit.
         var turns = 0
+        /// How many of those turns came before the first one that counts towards the limit.
         var uncounted: Int?
-        /// It was told that others are in the queue.
+        /// Whether the process has been notified that other contenders are in the queue.
         var isTold = false
         var line: [Int] = []
     }
@@ -60,7 +65,7 @@ struct TurnWorld {
     var grants = 0
     var losses = 0
     var withdrawals = 0
-    var verdicts: [String] = []
+    var violations: [String] = []
     private var nextSession = 0
     private var faults: Int
 
@@ -71,7 +76,7 @@ struct TurnWorld {
         let lingers = random.chance(50)
         for _ in 0..<(2 + random.below(2)) {
             let linger = lingers ? Duration.milliseconds(random.below(20)) : .zero
-            // Some are about to run out of turns.
+            // Start some processes close to the maximum turn number.
             let first = random.chance(10) ? UInt32.max - UInt32(random.below(5)) : 1
             var process = Process(
                 machine: Machine(maxConsecutive: maxConsecutive, linger: linger, firstTurn: first, rules: rules),
@@ -83,32 +88,32 @@ struct TurnWorld {
         }
     }
 
-    /// - Returns: what was wrong.
+    /// - Returns: The violations found.
     mutating func run() -> [String] {
         var steps = 0
-        while verdicts.isEmpty, step() {
+        while violations.isEmpty, step() {
             steps += 1
             if steps > 60_000 {
-                blame("somebody is stuck")
+                blame("not finished after 60,000 steps")
                 break
             }
         }
-        guard verdicts.isEmpty else { return verdicts }
+        guard violations.isEmpty else { return violations }
         for (number, process) in processes.enumerated() {
             if process.roundsLeft.contains(where: { $0 > 0 }) || process.tasks.contains(where: { $0 != .idle }) {
-                blame("tasks of process \(number) wait for ever")
+                blame("tasks of process \(number) never finish")
             }
             if process.machine.node != .none { blame("process \(number) keeps its znode") }
         }
         if !server.names.isEmpty { blame("left behind: \(server.names)") }
-        return verdicts
+        return violations
     }
 
-    mutating func blame(_ verdict: String) { verdicts.append(verdict) }
+    mutating func blame(_ violation: String) { violations.append(violation) }
 
-    // MARK: Who goes on
+    // MARK: Scheduling
 
-    /// - Returns: false when nothing can happen any more.
+    /// - Returns: `false` if no further step is possible.
     private mutating func step() -> Bool {
         var moves: [(inout TurnWorld) -> Void] = []
         for number in processes.indices {
@@ -129,7 +134,7 @@ struct TurnWorld {
             !processes[number].isDoomed
         {
             faults -= 1
-            doom(number)
+            expireLease(number)
         } else if let move = random.element(of: moves) {
             move(&self)
         } else {
@@ -142,7 +147,7 @@ struct TurnWorld {
         for number in processes.indices {
             while let wake = processes[number].wakes.first(where: { $0 <= now }) { self.wake(number, wake) }
         }
-        judge()
+        checkInvariants()
         return true
     }
 
@@ -153,8 +158,8 @@ struct TurnWorld {
         carryOut(number)
     }
 
-    /// The lease is over before the session is: so the holder stops in time.
-    private mutating func doom(_ number: Int) {
+    /// Expires the lease ahead of the session, so that the holder stops in time.
+    private mutating func expireLease(_ number: Int) {
         processes[number].isDoomed = true
         for node in processes[number].contenders.keys.sorted() { post(number, node, .leaseEnded(.leaseExpired)) }
         carryOut(number)
@@ -167,22 +172,22 @@ struct TurnWorld {
         processes[number].isOver = true
     }
 
-    // MARK: What must hold
+    // MARK: Invariants
 
-    private mutating func judge() {
+    private mutating func checkInvariants() {
         var holders = 0
         for (number, process) in processes.enumerated() {
             for case .holding(let turn) in process.tasks where !process.lost.contains(turn) { holders += 1 }
             if process.machine.line.isEmpty, case .entering = process.machine.node {
-                blame("process \(number) queues, and nobody there wants the lock")
+                blame("process \(number) is entering the queue, but none of its tasks is waiting")
             }
             if process.machine.line.isEmpty, process.machine.holder == nil, process.isTold,
                 case .held = process.machine.node
             {
-                blame("process \(number) keeps what it does not use, and knows that others wait")
+                blame("process \(number) keeps an unused lock although it knows that others are waiting")
             }
         }
-        if holders > 1 { blame("\(holders) hold at the same time") }
+        if holders > 1 { blame("\(holders) tasks hold the lock at the same time") }
     }
 
     mutating func began(_ number: Int, _ task: Int, _ turn: Machine.Turn) {
@@ -191,13 +196,15 @@ struct TurnWorld {
         lastToken = max(lastToken ?? turn.token, turn.token)
         if case .held(_, isLost: false) = processes[number].contenders[turn.node]?.phase {
         } else {
-            blame("a turn with a znode that is lost")
+            blame("a turn started with a lost znode")
         }
         processes[number].turns += 1
         if let uncounted = processes[number].uncounted, processes[number].turns - uncounted > maxConsecutive {
-            blame("\(processes[number].turns - uncounted) turns of \(maxConsecutive) while others wait")
+            blame(
+                "\(processes[number].turns - uncounted) consecutive turns while others wait, but the limit is \(maxConsecutive)"
+            )
         }
-        if let first = processes[number].line.first, first != task { blame("task \(task) comes before \(first)") }
+        if let first = processes[number].line.first, first != task { blame("task \(task) overtook task \(first)") }
         processes[number].line.removeAll { $0 == task }
         processes[number].tasks[task] = .holding(turn)
     }
