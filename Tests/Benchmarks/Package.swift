@@ -5,7 +5,7 @@ let package = Package(
     name: "benchmarks",
     dependencies: [.package(name: "swift-zookeeper-locks", path: "../..")],
     targets: [
-        // The package under test as its users have it: a release build, and nothing but what is public.
+        // Measures the package as its users see it: in a release build, through the public API only.
         .executableTarget(
             name: "contender",
             dependencies: [

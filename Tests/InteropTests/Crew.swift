@@ -2,11 +2,11 @@ import Subprocess
 import TestSupport
 import ZooKeeper
 
-/// The processes of one test. Each says by a line on standard output how far it has got, and goes on when it is told to.
+/// The worker processes of one test. Each reports its state as a line on standard output and then waits to be resumed.
 struct Crew {
     enum Event: Equatable {
         case state(String)
-        /// What it wrote to standard error; `nil` when it ended as it should.
+        /// The process exited. `error` is its standard error output, or `nil` if it exited successfully.
         case ended(error: String?)
     }
 
@@ -17,10 +17,10 @@ struct Crew {
 
     private let orders: [AsyncStream<Void>.Continuation]
     private var events: AsyncStream<(worker: Int, event: Event)?>.Iterator
-    /// `nil` to wake who waits for an event.
+    /// Yielding `nil` wakes a caller that is waiting for an event.
     private let report: AsyncStream<(worker: Int, event: Event)?>.Continuation
 
-    /// Runs `body` with the processes; when it throws, or the task is cancelled, they are ended.
+    /// Starts the processes and runs `body`. The processes are terminated if `body` throws or the task is cancelled.
     static func with<R: Sendable>(
         _ commands: [[String]], _ body: @escaping @Sendable (inout Crew) async throws -> R
     ) async throws -> R {
@@ -39,15 +39,15 @@ struct Crew {
                     report.yield((number, event))
                 }
             }
-            var crew = Crew(
+            var workerGroup = Crew(
                 orders: orders.map(\.continuation), events: events.makeAsyncIterator(), report: report)
             do {
-                let result = try await body(&crew)
-                for order in crew.orders { order.finish() }
+                let result = try await body(&workerGroup)
+                for order in workerGroup.orders { order.finish() }
                 try await group.waitForAll()
                 report.finish()
-                // Who has not been seen to end has to have ended well.
-                while let event = await crew.events.next() {
+                // Any process whose exit `body` did not observe must have exited successfully.
+                while let event = await workerGroup.events.next() {
                     if let (worker, event) = event, event != .ended(error: nil) {
                         throw UnexpectedEvent(worker: worker, event: event)
                     }
@@ -92,7 +92,7 @@ struct Crew {
         orders[worker].yield()
     }
 
-    /// Waits for what happens next, to whomever.
+    /// Waits for the next event from any worker.
     ///
     /// - Throws: `CancellationError`.
     mutating func next() async throws -> (worker: Int, event: Event) {
@@ -102,7 +102,7 @@ struct Crew {
         throw CancellationError()
     }
 
-    /// Waits for what happens next, to whomever, for so long; `nil` when nothing does.
+    /// Waits for the next event from any worker. Returns `nil` if none arrives within `limit`.
     ///
     /// - Throws: `CancellationError`.
     mutating func next(within limit: Duration) async throws -> (worker: Int, event: Event)? {
@@ -116,9 +116,9 @@ struct Crew {
         return next
     }
 
-    /// Waits until all of them have got so far.
+    /// Waits until all the given workers have reported `state`.
     ///
-    /// - Throws: ``UnexpectedEvent`` when something else happens.
+    /// - Throws: ``UnexpectedEvent`` if any other event occurs.
     mutating func await(
         _ state: String, of workers: some Collection<Int>, passing other: String? = nil
     ) async throws {

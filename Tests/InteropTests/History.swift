@@ -1,19 +1,19 @@
 import ZooKeeperLocks
 
-/// What the workers of a pairing did, by the file that all of them appended to.
+/// The grants of a pairing, parsed from the log file that all its workers appended to.
 struct History {
     struct Grant {
         var isAlone: Bool
         var worker: Int
         var node: String
-        /// The number that the server gave the znode; `nil` without a znode of its own.
+        /// The znode's sequence number, or `nil` if the worker has no znode of its own.
         var sequence: Int32?
-        /// `nil` of other libraries, which have none.
+        /// `nil` for other libraries, which have no fencing tokens.
         var token: FencingToken?
-        /// Lines of the file.
+        /// The numbers of the log lines at which the grant began and ended.
         var begin: Int
         var end = Int.max
-        /// What was read from the counter, and what was written to it or read from it at the end.
+        /// The counter value read at the start, and the value written or read at the end.
         var from: Int?
         var to: Int?
     }
@@ -54,16 +54,16 @@ struct History {
     /// How many grants a worker had.
     func count(of worker: Int) -> Int { grants.count { $0.worker == worker } }
 
-    /// So many updates the counter should have.
+    /// The expected final value of the counter.
     var updates: Int { grants.count { $0.isAlone } }
 
-    /// Pairs that may not hold together, and did.
+    /// The number of pairs of conflicting grants that overlapped.
     var overlaps: Int { count { $0.isAlone || $1.isAlone } }
 
-    /// Pairs of readers of different programs that read at the same time.
+    /// The number of pairs of read grants that overlapped and belonged to different workers.
     var meetings: Int { count { !$0.isAlone && !$1.isAlone && $0.worker != $1.worker } }
 
-    /// Pairs that held at the same time.
+    /// Counts the pairs of overlapping grants that satisfy `isCounted`.
     private func count(where isCounted: (Grant, Grant) -> Bool) -> Int {
         var holding: [Grant] = []
         var count = 0
@@ -75,7 +75,7 @@ struct History {
         return count
     }
 
-    /// Grants that came later than one with a larger number that they may not hold together with.
+    /// The number of grants that came after a conflicting grant with a larger sequence number.
     var outOfOrder: Int {
         var largest = Int32.min
         var largestAlone = Int32.min
@@ -89,7 +89,7 @@ struct History {
         }
     }
 
-    /// Grants with a token that is no larger than that of an earlier one that they may not hold together with.
+    /// The number of grants whose token is not larger than that of an earlier conflicting grant.
     var staleTokens: Int {
         var largest = FencingToken(rawValue: .min)
         var largestAlone = largest
@@ -99,7 +99,7 @@ struct History {
                 largest = max(largest, token)
                 if grant.isAlone { largestAlone = max(largestAlone, token) }
             }
-            // Who was alone and goes on to read keeps its token.
+            // A writer keeps its token when it downgrades.
             return grant.isAlone ? token <= largest : token < largestAlone
         }
     }
@@ -107,6 +107,6 @@ struct History {
     /// Readers that saw the counter change.
     var disturbedReaders: Int { grants.count { !$0.isAlone && $0.from != $0.to } }
 
-    /// How often a grant came after one of another program.
+    /// The number of times that the lock passed from one worker to another.
     var changes: Int { zip(grants, grants.dropFirst()).count { $0.worker != $1.worker } }
 }

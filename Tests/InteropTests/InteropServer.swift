@@ -3,12 +3,12 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// One server for all tests of a suite.
+/// A trait that starts one server for all tests of a suite.
 struct InteropServer: SuiteTrait, TestScoping {
     @TaskLocal static var current: TestServer?
-    /// What has to be there.
+    /// Checks the suite's prerequisites before the server starts.
     var preparation: @Sendable () async throws -> Void
-    /// What is done when the tests have run.
+    /// Runs after all tests of the suite have finished.
     var conclusion: @Sendable () throws -> Void = {}
 
     func provideScope(
@@ -21,7 +21,7 @@ struct InteropServer: SuiteTrait, TestScoping {
         try conclusion()
     }
 
-    /// Runs `body` with a client of the server of the suite.
+    /// Runs `body` with a client connected to the suite's server.
     static func withClient<R: Sendable>(
         _ body: @Sendable (TestServer, ZooKeeperClient) async throws -> R
     ) async throws -> R {

@@ -3,7 +3,7 @@ import Glibc
 import TestSupport
 import Testing
 
-/// What was found out, as a document has it.
+/// Collects the results and formats them as the table in `Tests/Interop/README.md`.
 enum InteropTable {
     struct Row: Sendable {
         var pairing: Pairing
@@ -15,7 +15,7 @@ enum InteropTable {
     private static let end = "<!-- the end of the table -->"
     private static let document = Programs.interop + "/README.md"
 
-    /// Whether the document is to be written anew.
+    /// Whether to regenerate the table in the README.
     static var isWritten: Bool { getenv("INTEROP_TABLE").map { String(cString: $0) } == "write" }
 
     static func add(_ pairing: Pairing, _ result: PairingRun.Result) {
@@ -34,7 +34,7 @@ enum InteropTable {
         rows.append(Row(pairing: pairing, cells: cells))
     }
 
-    /// Prints the table when all is known; writes it into the document when that is asked for.
+    /// Prints the table if all pairings have run, and writes it to the README if requested.
     static func finish() throws {
         let rows = rows.all.sorted { $0.pairing.number < $1.pairing.number }
         guard rows.count == Pairing.all.count else { return }
@@ -53,8 +53,8 @@ enum InteropTable {
         }
         return table(
             [
-                "on one path", "works", "grants of each", "updates lost", "in order of the numbers",
-                "handed from one to another", "readers that met",
+                "on one path", "works", "grants per program", "updates lost", "in queue order",
+                "handovers between programs", "overlapping readers",
             ], rows.filter { $0.pairing.expectation == .works }) + "\n"
             + table(
                 ["on one path", "works", "why not", "what happened"],
@@ -71,7 +71,7 @@ enum InteropTable {
         return first.upperBound..<last.lowerBound
     }
 
-    /// The pairings of the document, and what it says of them.
+    /// Returns the title and the "works" column of each pairing in the README.
     static func documented() throws -> [[String]] {
         let text = try contents()
         return text[try tableRange(in: text)].split(separator: "\n").compactMap { line in
@@ -81,7 +81,7 @@ enum InteropTable {
         }
     }
 
-    /// The pairings that the tests know.
+    /// The same columns for the pairings that the tests define.
     static var known: [[String]] { Pairing.all.map { [$0.title, $0.expectation == .works ? "yes" : "no"] } }
 }
 
@@ -97,7 +97,7 @@ extension Pairing.Expectation {
 extension PairingRun.Answer {
     fileprivate var text: String {
         switch self {
-        case .granted: "the second was granted it while the first held it"
+        case .granted: "the second acquired the lock while the first held it"
         case .failed(let error): "the second failed: `\(error)`"
         case .waited: "the second waited"
         }

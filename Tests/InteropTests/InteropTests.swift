@@ -4,11 +4,13 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Programs that use other libraries and ours, on one path, at the same time. What comes of it is the table of `Tests/Interop/README.md`;
-/// `INTEROP_TABLE=write` writes it anew, `INTEROP_CONTENDERS` and
-/// `INTEROP_CYCLES` say how many of each program, and how often.
+/// Runs this library and other libraries concurrently on one lock path. The results form the table in
+/// `Tests/Interop/README.md`.
+///
+/// Set `INTEROP_TABLE=write` to regenerate the table. `INTEROP_CONTENDERS` sets the number of contenders per program,
+/// and `INTEROP_CYCLES` sets the number of cycles per contender.
 @Suite(
-    .enabled("see what was printed") { try await Programs.areInstalled() },
+    .enabled("requires the other libraries; the output says what is missing") { try await Programs.areInstalled() },
     InteropServer(preparation: Programs.requireBuilt, conclusion: InteropTable.finish), .weighty, .serialized)
 struct InteropTests {
     private static let contenders = number("INTEROP_CONTENDERS") ?? 4
@@ -16,9 +18,9 @@ struct InteropTests {
 
     private static func number(_ variable: String) -> Int? { getenv(variable).flatMap { Int(String(cString: $0)) } }
 
-    /// Each contender reads, increments and writes a counter that nothing protects but the lock.
+    /// Each contender reads, increments and writes a counter that is protected only by the lock.
     @Test(arguments: Pairing.all.filter { $0.expectation == .works })
-    func countsEveryUpdate(_ pairing: Pairing) async throws {
+    func compatiblePairingLosesNoUpdates(_ pairing: Pairing) async throws {
         InteropTable.add(pairing, try await Self.expectEveryUpdate(of: pairing))
     }
 
@@ -34,31 +36,32 @@ struct InteropTests {
         #expect(result.leftBehind == [])
         if pairing.hasQueue {
             #expect(history.outOfOrder == 0)
-            // They did meet: a queue that is served in order goes from program to program.
+            // Check that the programs really contended: a FIFO queue passes the lock back and forth between them.
             #expect(history.changes >= history.grants.count / (2 * contenders) - 1)
         }
-        // In a few cycles they may miss each other.
+        // With only a few cycles, the readers may never overlap.
         if pairing.readers > 1, cycles >= 10 { #expect(history.meetings > 0) }
         return result
     }
 
-    /// What is said not to work does not: who asks while the other one holds does not wait.
+    /// Confirms each documented incompatibility: the second worker does not wait while the first holds the lock.
     @Test(arguments: Pairing.all.filter { $0.expectation != .works })
-    func doesNotWork(_ pairing: Pairing) async throws {
+    func incompatiblePairingOverlapsOrFails(_ pairing: Pairing) async throws {
         let result = try await PairingRun(pairing).probe()
         switch (pairing.expectation, result.answer) {
         case (.overlaps, .granted): #expect(result.history.overlaps == 1)
         case (.fails, .failed): break
         case (.overlaps(because: Pairing.unsafeDowngrade), .waited) where getenv("ZOOKEEPER_CLASSPATH") != nil:
-            print("\(pairing.title): the second waited, with the Curator that ZOOKEEPER_CLASSPATH names")
+            print("\(pairing.title): the second waited, using the Curator version in ZOOKEEPER_CLASSPATH")
         default:
-            Issue.record("\(pairing.title): \(pairing.expectation), and it was \(String(describing: result.answer))")
+            Issue.record(
+                "\(pairing.title): expected \(pairing.expectation), but got \(String(describing: result.answer))")
         }
         InteropTable.add(pairing, result)
     }
 
-    /// What the tests rest on: without a lock, updates are lost, and that is seen.
-    @Test func lostUpdatesAreSeen() async throws {
+    /// Validates the test method: without a lock, updates are lost and the checks detect it.
+    @Test func lostUpdatesAreDetectedWithoutALock() async throws {
         let result = try await PairingRun(.unlocked).contend(contenders: Self.contenders, cycles: Self.cycles)
         #expect(result.history.updates == 2 * Self.contenders * Self.cycles)
         #expect(result.counter < result.history.updates)
@@ -68,9 +71,9 @@ struct InteropTests {
 }
 
 @Suite struct InteropTableTests {
-    /// Otherwise write it anew: `INTEROP_TABLE=write swift test --filter InteropTests`.
-    @Test(.disabled(if: InteropTable.isWritten, "it is written anew just now"))
-    func documentHasThePairingsOfTheTests() throws {
+    /// If this test fails, regenerate the table with `INTEROP_TABLE=write swift test --filter InteropTests`.
+    @Test(.disabled(if: InteropTable.isWritten, "the table is being regenerated"))
+    func readmeListsAllTestedPairings() throws {
         #expect(try InteropTable.documented() == InteropTable.known)
     }
 }

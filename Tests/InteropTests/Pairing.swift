@@ -1,41 +1,41 @@
 import Testing
 
-/// Programs that use one path at the same time, and what comes of it.
+/// A set of programs that use one lock path concurrently, together with the expected outcome.
 struct Pairing: Sendable, CustomTestStringConvertible {
     enum Expectation: Sendable, Equatable {
-        /// They exclude each other, in order.
+        /// The programs exclude each other and acquire the lock in queue order.
         case works
         /// The second is granted the lock while the first one holds it.
         case overlaps(because: String)
-        /// The second gives up with an error, because of the first one's znode.
+        /// The second fails with an error because of the first one's znode.
         case fails(because: String)
     }
 
     var workers: [Worker]
     var expectation: Expectation
-    /// Its place in the list, and its root on the server.
+    /// The pairing's index in the list, which also determines its root path on the server.
     var number = 0
 
-    /// As the table names it.
+    /// The title shown in the README table.
     var title: String { workers.map(\.title).joined(separator: " + ") }
     var testDescription: String { title }
-    /// Whoever claims items does not wait.
+    /// `false` for batch claims, which do not wait in a queue.
     var hasQueue: Bool { !workers.contains { $0.recipe == .claim } }
-    /// How many of them read at times.
+    /// The number of workers that sometimes take a read lock.
     var readers: Int { workers.count(where: \.isShared) }
 }
 
 extension Pairing {
     private static func works(_ workers: Worker...) -> Pairing { Pairing(workers: workers, expectation: .works) }
 
-    private static let unseenByCurator = "Curator waits for the names of its own recipe only"
-    /// Mended by 5.9.
+    private static let unseenByCurator = "Curator waits only for znodes named by the same recipe"
+    /// Fixed by Curator 5.9.
     static let unsafeDowngrade =
-        "a reader that was a writer gets a new place in Curator 5.4, behind writers that queue already"
-    private static let unseenByKazoo = "kazoo waits for its own names only, unless told others"
-    private static let unreadableInGo = "go-zookeeper cannot read such a name, and takes no lock beside one"
+        "Curator 5.4 puts a downgraded writer at the end of the queue, behind writers that are already waiting"
+    private static let unseenByKazoo = "kazoo waits only for its own znode names unless it is given extra patterns"
+    private static let unreadableInGo = "go-zookeeper cannot parse this znode name and fails while such a znode exists"
 
-    /// All that are known to work, and all that are known not to.
+    /// All pairings that are known to be compatible or incompatible.
     static let all = numbered([
         works(.lock(.curator), .curatorMutex),
         works(.lock(.goZookeeper), .curatorMutex),
@@ -80,22 +80,22 @@ extension Pairing {
         Pairing(workers: [.election, .kazooElection], expectation: .overlaps(because: unseenByKazoo)),
         Pairing(
             workers: [.zookeeperLock, .lock(.curator)],
-            expectation: .overlaps(because: "its names say nothing that a lock could be told by, and are passed over")),
+            expectation: .overlaps(because: "its znode names have no lock marker, so they are ignored")),
         Pairing(
             workers: [.semaphore, .curatorSemaphore],
-            expectation: .overlaps(because: "Curator's leases are kept beneath another path, and counted")),
+            expectation: .overlaps(because: "Curator stores and counts its leases under a different path")),
         Pairing(
             workers: [.kazooSemaphore, .semaphore],
             expectation: .fails(
-                because: "kazoo's leases have no number, and no place in a queue; ours are refused there")),
+                because: "kazoo's leases have no sequence number or queue position, so our semaphore rejects the path")),
     ])
 
-    /// One program by itself, at a place that no other one has.
+    /// A single program with a root path that no other pairing uses.
     static func alone(_ worker: Worker, number: Int) -> Pairing {
         Pairing(workers: [worker], expectation: .works, number: all.count + 1 + number)
     }
 
-    /// Nobody locks anything.
+    /// Two workers that take no lock.
     static let unlocked = Pairing(workers: [.unlocked, .unlocked], expectation: .works, number: all.count)
 
     private static func numbered(_ pairings: [Pairing]) -> [Pairing] {

@@ -3,20 +3,21 @@ import TestSupport
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The processes of a pairing at work, with a lock and a counter beneath a root of their own.
+/// Runs the processes of a pairing, with a lock and a counter under a dedicated root path.
 struct PairingRun {
     struct Result: Sendable {
         var history: History
-        /// What the counter has come to.
+        /// The final value of the counter.
         var counter: Int
-        /// What was still in the queue when all had released, and all sessions were still there.
+        /// The znodes that remained after all workers had released the lock, while their sessions were still open.
         var leftBehind: [String]
-        /// No update lost, nobody together with a writer, each in its turn, nothing left.
+        /// Whether no update was lost, no grant overlapped a writer, all grants were in order and no znode was left
+        /// behind.
         var isSound: Bool {
             counter == history.updates && history.overlaps == 0 && history.outOfOrder == 0
                 && history.disturbedReaders == 0 && leftBehind.isEmpty
         }
-        /// What became of the one that asked while another one held.
+        /// The outcome for the worker that requested the lock while another worker held it.
         var answer: Answer?
     }
 
@@ -28,8 +29,9 @@ struct PairingRun {
 
     private static let startLimit = Duration.seconds(60)
     private static let grantLimit = Duration.milliseconds(100)
-    /// After so long without an answer the one that asks is waiting: it takes a few milliseconds, on a busy machine a second.
-    private static let patience = Duration.seconds(20)
+    /// A worker that reports nothing for this long is considered to be waiting. A report normally takes a few
+    /// milliseconds, or a second on a busy machine.
+    private static let waitingThreshold = Duration.seconds(20)
 
     let pairing: Pairing
     private let root: String
@@ -41,50 +43,50 @@ struct PairingRun {
         path = try NodePath("\(root)/lock")
     }
 
-    /// All work at once, with so many contenders and so many cycles each.
+    /// Runs all workers concurrently, each with the given number of contenders and cycles.
     func contend(contenders: Int, cycles: Int) async throws -> Result {
         let workers = pairing.workers.indices
-        return try await run(contenders: contenders, cycles: cycles, hold: "1") { crew, client in
-            try await crew.await("ready", of: workers)
-            // Some start sooner than others: nobody is granted the lock before all have queued.
+        return try await run(contenders: contenders, cycles: cycles, hold: "1") { workerGroup, client in
+            try await workerGroup.await("ready", of: workers)
+            // Workers start at different speeds, so hold the lock until all their contenders have queued.
             let gate = try await pairing.workers[0].hold(path, client)
-            for worker in workers { crew.tell(worker) }
+            for worker in workers { workerGroup.tell(worker) }
             if let gate {
                 try await untilChildren(of: gate.path, client, count: 1 + workers.count * contenders)
                 await gate.release()
             }
-            try await crew.await("done", of: workers)
+            try await workerGroup.await("done", of: workers)
             return nil
         }
     }
 
-    /// The second one asks while the first one holds.
+    /// Makes the second worker request the lock while the first holds it.
     func probe() async throws -> Result {
-        try await run(contenders: 1, cycles: 1, hold: "-") { crew, client in
+        try await run(contenders: 1, cycles: 1, hold: "-") { workerGroup, client in
             var isHolding = true
-            try await crew.await("ready", of: [0, 1])
-            crew.tell(0)
-            try await crew.await("holding", of: [0])
-            crew.tell(1)
+            try await workerGroup.await("ready", of: [0, 1])
+            workerGroup.tell(0)
+            try await workerGroup.await("holding", of: [0])
+            workerGroup.tell(1)
             if pairing.workers[0].recipe == .downgrade {
-                // It goes on to read when the other one has queued.
+                // The first worker downgrades once the second has queued.
                 try await untilChildren(of: path, client, count: 2)
-                crew.tell(0)
+                workerGroup.tell(0)
                 isHolding = false
             }
-            let answer = try await crew.answer(of: 1, whileHolding: &isHolding, within: Self.patience)
+            let answer = try await workerGroup.answer(of: 1, whileHolding: &isHolding, within: Self.waitingThreshold)
             var busy: Set = [0]
-            crew.tell(0)
+            workerGroup.tell(0)
             if !answer.isFailure {
                 busy.insert(1)
-                crew.tell(1)
+                workerGroup.tell(1)
             }
-            try await crew.await("done", of: busy, passing: "holding")
+            try await workerGroup.await("done", of: busy, passing: "holding")
             return answer
         }
     }
 
-    /// Runs `body` with the processes, each of which has been started and told nothing yet.
+    /// Starts the processes and runs `body` before any of them has been resumed.
     func run(
         contenders: Int, cycles: Int, hold: String,
         _ body: @escaping @Sendable (inout Crew, ZooKeeperClient) async throws -> Answer?
@@ -94,20 +96,21 @@ struct PairingRun {
             let counter = try NodePath("\(root)/counter")
             _ = try await client.create(try NodePath(root))
             _ = try await client.create(counter, data: Array("0".utf8))
-            // It goes with the server.
-            let witness = "\(server.directory)/witness-\(pairing.number)"
-            try Data().write(to: URL(filePath: witness))
+            // The file is deleted together with the server's directory.
+            let eventLog = "\(server.directory)/events-\(pairing.number)"
+            try Data().write(to: URL(filePath: eventLog))
             let limit = Self.startLimit + Self.grantLimit * (pairing.workers.count * contenders * cycles)
             let commands = try pairing.workers.enumerated().map { number, worker in
-                // Should the tests be killed, it does not stay for ever.
+                // The timeout ends the worker even if the test process is killed.
                 try ["timeout", "--foreground", "--kill-after=5", "\(limit.components.seconds + 10)"]
-                    + Programs.command(worker.program) + ["\(number)", server.connectString, root, witness]
+                    + Programs.command(worker.program) + ["\(number)", server.connectString, root, eventLog]
                     + ["\(contenders)", "\(cycles)", hold, worker.recipe.rawValue] + (worker.naming.map { [$0] } ?? [])
             }
             let (answer, leftBehind) = try await within(limit) {
-                try await Crew.with(commands) { crew in
-                    let answer = try await body(&crew, client)
-                    // Whoever leaves waits only a second for the servers' answer, and Curator's selector does not wait at all.
+                try await Crew.with(commands) { workerGroup in
+                    let answer = try await body(&workerGroup, client)
+                    // Poll, because a release waits only one second for the server's response, and Curator's selector
+                    // does not wait at all.
                     let end = ContinuousClock.now + .seconds(6)
                     var leftBehind = try await client.ephemerals(beneath: path)
                     while !leftBehind.isEmpty, .now < end { leftBehind = try await client.ephemerals(beneath: path) }
@@ -117,14 +120,15 @@ struct PairingRun {
             let text = String(decoding: try await client.get(counter).data, as: UTF8.self)
             return Result(
                 history: try History(
-                    String(decoding: try Data(contentsOf: URL(filePath: witness)), as: UTF8.self)),
+                    String(decoding: try Data(contentsOf: URL(filePath: eventLog)), as: UTF8.self)),
                 counter: Int(text) ?? -1, leftBehind: leftBehind, answer: answer)
         }
     }
 }
 
 extension Worker {
-    /// Takes a lock that those who use this recipe of ours wait for; `nil` where nobody locks.
+    /// Acquires a lock that blocks the users of this worker's recipe. Returns `nil` if the recipe has no queue to
+    /// block.
     fileprivate func hold(_ path: NodePath, _ client: ZooKeeperClient) async throws -> Lease? {
         switch recipe {
         case .none, .claim: return nil
@@ -142,7 +146,7 @@ extension Worker {
 }
 
 extension ZooKeeperClient {
-    /// The names of all that somebody has there, at any depth.
+    /// Returns the names of all ephemeral znodes under `path`, at any depth.
     fileprivate func ephemerals(beneath path: NodePath) async throws -> [String] {
         var found: [String] = []
         for name in try await childrenIfExists(path) ?? [] {
@@ -161,7 +165,7 @@ extension PairingRun.Answer {
 }
 
 extension Crew {
-    /// What becomes of a worker that has been told to ask for the lock, once the first one holds it.
+    /// Returns the outcome of a worker's request for the lock, once the first worker holds it.
     fileprivate mutating func answer(
         of worker: Int, whileHolding isHolding: inout Bool, within limit: Duration
     ) async throws -> PairingRun.Answer {

@@ -2,7 +2,7 @@ import Glibc
 import Subprocess
 import Testing
 
-/// The programs that take part, as `Tests/Interop/build` and `Tests/Interop/build-released` build them.
+/// The worker programs, which `Tests/Interop/build` and `Tests/Interop/build-released` build.
 enum Programs {
     struct NotBuilt: Error {
         var reason: String
@@ -17,7 +17,7 @@ enum Programs {
     static let interop = Repository.root + "/Tests/Interop"
     private static let build = Repository.root + "/.build/interop"
 
-    /// Once, for all tests.
+    /// Each build runs once and is shared by all tests.
     private static let preparation = Task { try await prepare("build") }
     private static let released = Task { try await prepare("build-released") }
 
@@ -32,17 +32,19 @@ enum Programs {
         }
     }
 
-    /// Whether there is something to test with. Where nobody reads what is printed, everything has to be there.
+    /// Returns whether to run the tests against other libraries. Always `true` in CI, where a skipped test would go
+    /// unnoticed.
     static func areInstalled() async throws -> Bool {
         guard case .notInstalled(let reason) = try await preparation.value, getenv("CI") == nil else { return true }
-        print("The tests with other libraries are skipped, \(reason)", terminator: "")
+        print("Skipping the tests with other libraries: \(reason)", terminator: "")
         return false
     }
 
-    /// Whether there is an earlier version of ours. A copy without history cannot have it, wherever that is.
+    /// Returns whether release 0.1.0 is available. A checkout without Git history cannot build it, so the tests are
+    /// skipped even in CI.
     static func isReleasedThere() async throws -> Bool {
         guard case .notInstalled(let reason) = try await released.value else { return true }
-        print("The tests of a rolling update are skipped: \(reason)", terminator: "")
+        print("Skipping the rolling update tests: \(reason)", terminator: "")
         return false
     }
 
@@ -60,10 +62,10 @@ enum Programs {
         }
     }
 
-    /// How a worker of that kind is started; its arguments follow.
+    /// Returns the command that starts the program, without the worker's arguments.
     static func command(_ program: Worker.Program) throws -> [String] {
         switch program {
-        case .ours: return [try besideTests("interop-worker")]
+        case .ours: return [try executablePath("interop-worker")]
         case .released: return [Repository.root + "/.build/released/.build/debug/interop-worker"]
         case .curator: return [build + "/curator/worker"]
         case .goZookeeper: return [build + "/go-zookeeper"]
@@ -71,10 +73,11 @@ enum Programs {
         }
     }
 
-    /// A program of this package lies beside the bundle of the tests.
-    private static func besideTests(_ name: String) throws -> String {
+    /// Returns the path of one of this package's executables, which are built next to the test bundle.
+    private static func executablePath(_ name: String) throws -> String {
         let bundle = try #require(
-            CommandLine.arguments.first { $0.contains(".xctest") }, "cannot tell where the programs were built")
+            CommandLine.arguments.first { $0.contains(".xctest") },
+            "cannot find the build directory: no argument contains .xctest")
         let components = bundle.split(separator: "/", omittingEmptySubsequences: false)
         let end = try #require(components.firstIndex { $0.hasSuffix(".xctest") })
         return (components[..<end] + [name[...]]).joined(separator: "/")

@@ -2,9 +2,11 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-/// A rolling update: programs with the library as it was at commit ab52edc, and programs of today, on one path at the same time.
+/// Simulates a rolling update by running release 0.1.0 and the current code concurrently on one lock path.
 @Suite(
-    .enabled("see what was printed") { try await Programs.isReleasedThere() },
+    .enabled("requires release 0.1.0; the output prints why it is unavailable") {
+        try await Programs.isReleasedThere()
+    },
     InteropServer(preparation: Programs.requireReleased), .weighty, .serialized)
 struct RollingUpdateTests {
     private static let pairings = [
@@ -12,25 +14,26 @@ struct RollingUpdateTests {
         .batchClaim,
     ].enumerated().map { Pairing(workers: [$1.released, $1], expectation: .works, number: $0) }
 
-    /// They exclude each other, in the order in which they came, with tokens that grow, and nobody is left waiting.
+    /// The two versions exclude each other, acquire the lock in FIFO order with increasing tokens, and leave no waiter
+    /// stuck.
     @Test(arguments: pairings)
-    func bothShareOneQueue(_ pairing: Pairing) async throws {
+    func bothVersionsShareOneQueue(_ pairing: Pairing) async throws {
         let history = try await InteropTests.expectEveryUpdate(of: pairing).history
         #expect(history.staleTokens == 0)
-        print("\(pairing.title): \(history.grants.count) grants, \(history.changes) after one of the other version")
+        print("\(pairing.title): \(history.grants.count) grants, \(history.changes) handovers between versions")
     }
 
-    /// The steps are taken by the one version and the other in turn.
-    struct Story: Sendable, CustomTestStringConvertible {
+    /// A sequence of steps that the two versions execute alternately.
+    struct Scenario: Sendable, CustomTestStringConvertible {
         struct Step: Sendable {
-            var errand: String
+            var command: String
             var text: String
             var outcome: String
-            /// What it says when it is told to go.
-            var farewell: String?
+            /// The line that the worker prints when it is resumed again, if any.
+            var finalOutput: String?
 
-            init(_ errand: String, _ text: String = "", says outcome: String, farewell: String? = nil) {
-                (self.errand, self.text, self.outcome, self.farewell) = (errand, text, outcome, farewell)
+            init(_ command: String, _ text: String = "", prints outcome: String, finalOutput: String? = nil) {
+                (self.command, self.text, self.outcome, self.finalOutput) = (command, text, outcome, finalOutput)
             }
         }
 
@@ -42,52 +45,53 @@ struct RollingUpdateTests {
         }
     }
 
-    private typealias Step = Story.Step
+    private typealias Step = Scenario.Step
 
-    private static let stories = [
-        Story(
-            "owners", Step("read", "a", says: "holds"), Step("read", "b", says: "holds"),
-            Step("look", says: "read a a, read b b"),
-            Step("look", says: "read a a, read b b")),
-        Story(
-            "revocation", Step("heed", "a", says: "holds", farewell: "asked: deploying"),
-            Step("revoke", "deploying", says: "asked a")),
-        Story("leader", Step("lead", "a", says: "leads"), Step("leader", says: "a")),
-        Story(
-            "permits", Step("permits", "2", says: "holds"), Step("permits", "2", says: "holds"),
-            Step("permits", "2", says: "none is free"), Step("permits", "3", says: "there are 2"),
-            Step("permits", "3", says: "there are 2")),
-        Story(
-            "stripes", Step("stripes", "8", says: "holds stripe-00003"), Step("stripes", "8", says: "taken"),
-            Step("stripes", "9", says: "there are 8"), Step("stripes", "9", says: "there are 8")),
-        Story(
-            "attempts", Step("claim", "a", says: "attempt 1 after nobody"),
-            Step("claim", "b", says: "attempt 2 after a"),
-            Step("claim", "c", says: "attempt 3 after b")),
-        Story(
-            "results", Step("once", "a", says: "a"), Step("once", "b", says: "a"), Step("invalidate", says: "done"),
-            Step("once", "c", says: "c"), Step("once", "d", says: "c")),
+    private static let scenarios = [
+        Scenario(
+            "owners", Step("read", "a", prints: "holds"), Step("read", "b", prints: "holds"),
+            Step("look", prints: "read a a, read b b"),
+            Step("look", prints: "read a a, read b b")),
+        Scenario(
+            "revocation", Step("heed", "a", prints: "holds", finalOutput: "asked: deploying"),
+            Step("revoke", "deploying", prints: "asked a")),
+        Scenario("leader", Step("lead", "a", prints: "leads"), Step("leader", prints: "a")),
+        Scenario(
+            "permits", Step("permits", "2", prints: "holds"), Step("permits", "2", prints: "holds"),
+            Step("permits", "2", prints: "none is free"), Step("permits", "3", prints: "there are 2"),
+            Step("permits", "3", prints: "there are 2")),
+        Scenario(
+            "stripes", Step("stripes", "8", prints: "holds stripe-00003"), Step("stripes", "8", prints: "taken"),
+            Step("stripes", "9", prints: "there are 8"), Step("stripes", "9", prints: "there are 8")),
+        Scenario(
+            "attempts", Step("claim", "a", prints: "attempt 1 after nobody"),
+            Step("claim", "b", prints: "attempt 2 after a"),
+            Step("claim", "c", prints: "attempt 3 after b")),
+        Scenario(
+            "results", Step("once", "a", prints: "a"), Step("once", "b", prints: "a"),
+            Step("invalidate", prints: "done"),
+            Step("once", "c", prints: "c"), Step("once", "d", prints: "c")),
     ]
 
-    @Test(arguments: stories, [[Worker.Program.released, .ours], [.ours, .released]])
-    func eachReadsWhatTheOtherHasStored(_ story: Story, in turn: [Worker.Program]) async throws {
-        let steps = story.steps
+    @Test(arguments: scenarios, [[Worker.Program.released, .ours], [.ours, .released]])
+    func eachVersionReadsDataStoredByTheOther(_ scenario: Scenario, in turn: [Worker.Program]) async throws {
+        let steps = scenario.steps
         try await InteropServer.withClient { server, _ in
             let commands = try steps.enumerated().map { number, step in
                 try ["timeout", "--foreground", "--kill-after=5", "70"] + Programs.command(turn[number % 2])
-                    + [server.connectString, "/\(story.testDescription)-\(turn[0])", step.errand, step.text]
+                    + [server.connectString, "/\(scenario.testDescription)-\(turn[0])", step.command, step.text]
             }
             try await within(.seconds(60)) {
-                try await Crew.with(commands) { crew in
-                    try await crew.await("ready", of: steps.indices)
+                try await Crew.with(commands) { workerGroup in
+                    try await workerGroup.await("ready", of: steps.indices)
                     for (number, step) in steps.enumerated() {
-                        crew.tell(number)
-                        try await crew.await(step.outcome, of: [number])
+                        workerGroup.tell(number)
+                        try await workerGroup.await(step.outcome, of: [number])
                     }
                     for (number, step) in steps.enumerated() {
-                        guard let farewell = step.farewell else { continue }
-                        crew.tell(number)
-                        try await crew.await(farewell, of: [number])
+                        guard let finalOutput = step.finalOutput else { continue }
+                        workerGroup.tell(number)
+                        try await workerGroup.await(finalOutput, of: [number])
                     }
                 }
             }

@@ -4,20 +4,20 @@ import ZooKeeperLocks
 struct Worker: Sendable, Equatable {
     enum Program: Sendable {
         case ours, curator, goZookeeper, kazoo
-        /// Ours, with the library as it was at commit ab52edc.
+        /// Our worker, built with release 0.1.0 of the library.
         case released
     }
 
-    /// The word by which a program knows it.
+    /// The raw value is the command-line argument that selects the recipe.
     enum Recipe: String, Sendable {
         case lock
         case readWrite = "read-write"
         case read, downgrade, semaphore, election, multi, stripe, claim
-        /// Curator's.
+        /// Recipes specific to Curator.
         case selector, latch, revocable, revoke
-        /// ZooKeeper's own.
+        /// The lock recipe that ships with ZooKeeper.
         case zookeeper
-        /// Nothing is locked.
+        /// Takes no lock.
         case none
     }
 
@@ -26,10 +26,10 @@ struct Worker: Sendable, Equatable {
     var naming: String?
     var title: String
 
-    /// Whether it reads at times.
+    /// Whether the worker sometimes takes a read lock.
     var isShared: Bool { recipe == .readWrite || recipe == .downgrade }
 
-    /// How often it has the lock in so many cycles. Of a lock that is shared every third cycle writes.
+    /// Returns the expected number of grants. With a read-write lock, every third cycle is a write.
     func grants(contenders: Int, cycles: Int) -> Int {
         let writes = (0..<contenders).map { number in (0..<cycles).count { (number + $0) % 3 == 0 } }.reduce(0, +)
         return contenders * cycles + (recipe == .downgrade ? writes : 0)
@@ -44,7 +44,7 @@ struct Worker: Sendable, Equatable {
     static func readWriteLock(_ naming: ContenderNaming) -> Worker {
         ours(.readWrite, "DistributedReadWriteLock", naming)
     }
-    /// That never write.
+    /// A worker that takes only read locks.
     static func readers(_ naming: ContenderNaming) -> Worker {
         ours(.read, "DistributedReadWriteLock", naming, ", reading")
     }
@@ -57,11 +57,11 @@ struct Worker: Sendable, Equatable {
     static let batchClaim = ours(.claim, "BatchClaim", .curator)
     static let unlocked = ours(.none, "no lock", .curator)
 
-    /// The same, with the library as it was at commit ab52edc.
+    /// The same worker, built with release 0.1.0 of the library.
     var released: Worker {
         var worker = self
         worker.program = .released
-        worker.title += " of ab52edc"
+        worker.title += " (0.1.0)"
         return worker
     }
 

@@ -1,4 +1,4 @@
-// What the snippets take for granted. Nothing of this is ever run.
+// Declarations that the documentation's code snippets refer to. They are compiled but never run.
 
 import Logging
 import ZooKeeper

@@ -2,25 +2,26 @@ import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Claims items in batches, as long as there are any that nobody has finished.
+/// Claims items in batches until all items are finished.
 struct ClaimingWork: Work {
     private let store: TokenStore
     private let number: Int
-    /// How many begin together: nobody is to be late, and find nothing to do.
+    /// The number of workers that start together, so that none starts late and finds no work left.
     private let workers: Int
     private let items: Int
     private let batch: Int
-    /// How long an item takes.
-    private let pace: Duration
-    /// After so many it rests once, in the middle of the next item: long enough to be killed there. 0: never.
-    private let restAfter: Int
+    /// The time needed to process one item.
+    private let itemDuration: Duration
+    /// After finishing this many items, the worker pauses once in the middle of the next item, long enough for the test
+    /// to kill it. 0 disables the pause.
+    private let pauseAfter: Int
     private let finished = Finished()
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 6 else { return nil }
         store = TokenStore(file: file)
         (number, workers, items, batch) = (numbers[0], numbers[1], numbers[2], numbers[3])
-        (pace, restAfter) = (.milliseconds(numbers[4]), numbers[5])
+        (itemDuration, pauseAfter) = (.milliseconds(numbers[4]), numbers[5])
     }
 
     /// How many items this worker has finished.
@@ -34,25 +35,25 @@ struct ClaimingWork: Work {
         var options = BatchClaim.Options()
         options.label = "worker-\(number)"
         let recipe = try client.batchClaim("/jobs/rows", options: options)
-        try await assemble(client)
+        try await waitForAllWorkers(client)
         while true {
             let rest = store.unfinished(of: items)
             if rest.isEmpty { return }
             do {
                 let claimed = try await recipe.claim(rest.map { "row-\($0)" }, upTo: batch)
-                // The others have all that is left, and may yet be killed.
+                // Other workers hold all remaining items, but they may still be killed.
                 if claimed.isEmpty { try await Task.sleep(for: .milliseconds(50)) }
                 for item in claimed.items { await work(item, of: claimed) }
                 await claimed.release()
             } catch {
-                // The session has ended, as after a stop; there is a next one.
+                // The session has expired, for example because the process was stopped. Retry with the next session.
                 try await Task.sleep(for: .milliseconds(50))
             }
         }
     }
 
-    /// Waits until all are there. The znodes stay, whoever is killed meanwhile.
-    private func assemble(_ client: ZooKeeperClient) async throws {
+    /// Waits until all workers have registered. The znodes are persistent, so they remain even if a worker is killed.
+    private func waitForAllWorkers(_ client: ZooKeeperClient) async throws {
         let path = try NodePath("/present")
         try await client.ensureExists(path, mode: .persistent)
         try await client.create(path.appending("worker-"), mode: .persistentSequential)
@@ -65,26 +66,29 @@ struct ClaimingWork: Work {
 
     private func work(_ item: ClaimedItem, of batch: ClaimedBatch) async {
         guard let row = Int(item.id.dropFirst(4)) else { return }
-        // No look at the lease in between: what the store must refuse is to come to the store.
+        // Check the lease only here and not between the steps, so that stale writes reach the store, which must reject
+        // them.
         guard (try? batch.checkHeld(item.id)) != nil else { return }
         let token = item.fencingToken.rawValue
         switch store.begin(row, token: token) {
         case .refused: return
-        case .finishedBefore: tell(item, "finished before")
+        case .finishedBefore: report(item, "finished before")
         case .accepted:
             let count = await finished.count
-            let rests = restAfter > 0 && count == restAfter
-            try? await Task.sleep(for: rests ? .seconds(5) : pace)
-            guard case .accepted = store.finish(row, token: token, worker: number) else { return tell(item, "refused") }
+            let pauses = pauseAfter > 0 && count == pauseAfter
+            try? await Task.sleep(for: pauses ? .seconds(5) : itemDuration)
+            guard case .accepted = store.finish(row, token: token, worker: number) else {
+                return report(item, "refused")
+            }
             await finished.add()
             if item.attempt > 1 {
-                tell(item, "attempt \(item.attempt) after \(item.previousOwner?.label ?? "nobody")")
+                report(item, "attempt \(item.attempt) after \(item.previousOwner?.label ?? "nobody")")
             }
         }
         await batch.release(item.id)
     }
 
-    private func tell(_ item: ClaimedItem, _ text: String) {
+    private func report(_ item: ClaimedItem, _ text: String) {
         print("\(number) \(item.id) \(text)")
         fflush(nil)
     }

@@ -3,16 +3,16 @@ import ProcessControl
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Asks once for a result that takes a while to compute, and prints what it got.
+/// Requests a run-once result that is slow to compute, and prints the value it receives.
 struct OnceWork: Work {
-    /// Where those who compute say so: a line with their process id.
-    private let witness: Witness
+    /// Each process that runs the computation appends its process ID to this log.
+    private let eventLog: Witness
     private let length: Duration
     private let start: Int64
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 2 else { return nil }
-        witness = Witness(file)
+        eventLog = Witness(file)
         (length, start) = (.milliseconds(numbers[0]), Int64(numbers[1]))
     }
 
@@ -21,7 +21,7 @@ struct OnceWork: Work {
         let pause = start - ThisProcess.bootTime / 1_000_000
         if pause > 0 { try await Task.sleep(for: .milliseconds(pause)) }
         let bytes = try await once.value(timeout: .seconds(60)) { _ in
-            witness.tell("\(getpid())")
+            eventLog.tell("\(getpid())")
             try await Task.sleep(for: length)
             return Array("\(UInt64.random(in: 0 ... .max)) of \(getpid())".utf8)
         }

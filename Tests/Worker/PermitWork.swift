@@ -3,16 +3,16 @@ import ProcessControl
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Contenders that take a permit again and again, until the end.
+/// Runs contenders that repeatedly acquire a permit until the end time.
 struct PermitWork: Work {
-    private let witness: Witness
+    private let eventLog: Witness
     private let permits: Int
     private let contenders: Int
     private let end: Int64
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 3 else { return nil }
-        witness = Witness(file)
+        eventLog = Witness(file)
         (permits, contenders, end) = (numbers[0], numbers[1], Int64(numbers[2]))
     }
 
@@ -27,19 +27,19 @@ struct PermitWork: Work {
         while ThisProcess.bootTime / 1_000_000 < end {
             do {
                 try await semaphore.withPermits(timeout: .seconds(30)) { _ in
-                    tell("begin", contender)
-                    defer { tell("end", contender) }
+                    record("begin", contender)
+                    defer { record("end", contender) }
                     try await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
                 }
             } catch {
-                // A lost lease or a wait that was too long is seen in what was written down.
-                tell("failed", contender)
+                // Record a lost lease or a timeout so that the test can see it in the log.
+                record("failed", contender)
             }
         }
     }
 
-    /// When, which process, which contender, what.
-    private func tell(_ event: String, _ contender: Int) {
-        witness.tell("\(ThisProcess.bootTime / 1_000_000) \(getpid()) \(contender) \(event)")
+    /// Appends a line with the time, process ID, contender and event.
+    private func record(_ event: String, _ contender: Int) {
+        eventLog.tell("\(ThisProcess.bootTime / 1_000_000) \(getpid()) \(contender) \(event)")
     }
 }

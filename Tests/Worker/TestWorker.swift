@@ -2,15 +2,15 @@ import Glibc
 import Logging
 import ZooKeeper
 
-/// A process for the tests to kill, or to have in a queue beside others.
+/// A helper process that tests can kill or run in a queue alongside other contenders.
 ///
 ///     test-worker permits SERVERS FILE SESSION-TIMEOUT-MS PERMITS CONTENDERS END-MS
 ///     test-worker turns   SERVERS FILE SESSION-TIMEOUT-MS TASKS ROUNDS MAX-CONSECUTIVE LINGER-MS
-///     test-worker claim   SERVERS FILE SESSION-TIMEOUT-MS NUMBER WORKERS ITEMS BATCH MS-FOR-AN-ITEM REST-AFTER
-///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS MS-FOR-THE-COMPUTATION START-MS
+///     test-worker claim   SERVERS FILE SESSION-TIMEOUT-MS NUMBER WORKERS ITEMS BATCH MS-PER-ITEM PAUSE-AFTER
+///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS COMPUTATION-MS START-MS
 ///
-/// `FILE` is where all processes of a test write down what happens. `END-MS` and `START-MS` are instants of the clock that all
-/// processes of the machine have in common; see ``ThisProcess/bootTime``.
+/// `FILE` is the log that all processes of a test write to. `END-MS` and `START-MS` are instants on the clock shared by
+/// all processes on the machine; see ``ThisProcess/bootTime``.
 @main enum TestWorker {
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
@@ -28,9 +28,10 @@ import ZooKeeper
     }
 }
 
-/// What a process does until it ends, or is killed.
+/// The workload that a process runs until it finishes or is killed.
 protocol Work: Sendable {
-    /// - Parameter numbers: the rest of the command line. The result is `nil` if those are not the numbers that this work takes.
+    /// - Parameter numbers: The remaining command-line arguments. The initializer fails if they do not match what the
+    ///   workload expects.
     init?(file: String, numbers: [Int])
 
     func run(_ client: ZooKeeperClient) async throws

@@ -1,10 +1,10 @@
 import Glibc
 
-/// What the items are about: a file that all workers write to, one line of text for each item, under `flock`. It refuses a token that is
-/// smaller than the largest it has seen of that item, and a second end.
+/// The protected resource for batch claims: a file with one line per item, which all workers update under `flock`. It
+/// rejects a token smaller than the largest one seen for the item, and reports an item that is already finished.
 ///
-/// A line is `TOKEN COUNT WORKER REFUSED`, filled up with spaces: the largest token, how often the item was finished, by whom, and how many
-/// writes were refused.
+/// Each line is `TOKEN COUNT WORKER REFUSED`, padded with spaces: the largest token, the number of times that the item
+/// was finished, the worker that finished it, and the number of rejected writes.
 struct TokenStore: Sendable {
     struct Line {
         var token: Int64 = 0
@@ -18,7 +18,7 @@ struct TokenStore: Sendable {
     static let length = 64
     var file: String
 
-    /// The numbers of the items that nobody has finished.
+    /// Returns the indices of the unfinished items.
     func unfinished(of count: Int) -> [Int] {
         access { descriptor in
             var bytes = [UInt8](repeating: 0, count: count * Self.length)
@@ -27,7 +27,7 @@ struct TokenStore: Sendable {
         }
     }
 
-    /// Somebody is about to work on the item.
+    /// Records that a worker is about to process the item.
     func begin(_ item: Int, token: Int64) -> Answer {
         change(item) { line in
             guard token >= line.token else { return .refused }
@@ -36,7 +36,7 @@ struct TokenStore: Sendable {
         }
     }
 
-    /// The item is finished.
+    /// Marks the item as finished.
     func finish(_ item: Int, token: Int64, worker: Int) -> Answer {
         change(item) { line in
             guard token >= line.token else { return .refused }
@@ -66,7 +66,7 @@ struct TokenStore: Sendable {
     private func access<R>(_ body: (Int32) -> R) -> R {
         let descriptor = open(file, O_RDWR | O_CLOEXEC)
         flock(descriptor, LOCK_EX)
-        // The lock goes with the descriptor, also when the process is killed.
+        // Closing the descriptor releases the file lock, even if the process is killed.
         defer { close(descriptor) }
         return body(descriptor)
     }

@@ -2,18 +2,18 @@ import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Tasks that take a lock again and again, and write down each turn while they hold it.
+/// Runs tasks that repeatedly acquire a lock and log each turn while holding it.
 struct TurnWork: Work {
-    private let witness: Witness
+    private let eventLog: Witness
     private let tasks: Int
     private let rounds: Int
     private let fairness: DistributedLock.Fairness
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 4 else { return nil }
-        witness = Witness(file)
+        eventLog = Witness(file)
         (tasks, rounds) = (numbers[0], numbers[1])
-        // 0 turns at a stretch: the lock is strictly fair.
+        // A maximum of 0 consecutive turns selects strict fairness.
         fairness =
             numbers[2] == 0 ? .strict : .perProcess(maxConsecutive: numbers[2], linger: .milliseconds(numbers[3]))
     }
@@ -28,7 +28,7 @@ struct TurnWork: Work {
                     for _ in 0..<rounds {
                         try await lock.withLock { lease in
                             let token = lease.fencingToken
-                            witness.tell("\(getpid()) \(token.rawValue) \(token.turn ?? 0)")
+                            eventLog.tell("\(getpid()) \(token.rawValue) \(token.turn ?? 0)")
                         }
                     }
                 }

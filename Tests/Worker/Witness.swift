@@ -1,6 +1,7 @@
 import Glibc
 
-/// Appends lines to a file that all processes write to. Each line is written at once, and stays when the process is killed.
+/// Appends lines to a file shared by all processes. Writes are unbuffered, so the lines survive if the process is
+/// killed.
 struct Witness {
     private let descriptor: Int32
 

@@ -1,33 +1,34 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Something that is done once. It says what came of it, and keeps what it has until it is told to go: so that one version of this package
-/// reads what another one has stored.
+/// A single operation, used to check that one version of this package can read what another version has stored.
 ///
-///     interop-worker SERVERS PATH ERRAND TEXT
+/// The command prints its outcome and then keeps whatever it acquired until it is told to continue.
+///
+///     interop-worker SERVERS PATH COMMAND TEXT
 struct Errand {
     enum Kind: String {
-        /// Takes the read lock, with the text for a label and for a payload.
+        /// Acquires the read lock, using the text as both label and payload.
         case read
-        /// Says who is in the queue.
+        /// Prints the queue entries.
         case look
-        /// Takes the lock and waits until it is asked to give it up. Says why.
+        /// Acquires the lock, waits for a revocation request and prints its reason.
         case heed
-        /// Asks whoever has the lock to give it up, and says who that is.
+        /// Sends a revocation request to the holder and prints the holder's label.
         case revoke
-        /// Leads, with the text for data.
+        /// Becomes the leader, using the text as its data.
         case lead
-        /// Says what data the leader has.
+        /// Prints the leader's data.
         case leader
-        /// Takes one of so many permits.
+        /// Acquires one permit. The text is the total number of permits.
         case permits
-        /// Takes one of so many stripes, and says which.
+        /// Acquires one stripe and prints its name. The text is the number of stripes.
         case stripes
-        /// Claims an item, and leaves it without having finished.
+        /// Claims an item and releases it as unfinished.
         case claim
-        /// Has a result, if need be its own text.
+        /// Prints the stored result, or stores and prints the text if there is none.
         case once
-        /// Sees to it that the next one computes.
+        /// Invalidates the stored result so that the next caller recomputes it.
         case invalidate
     }
 
@@ -43,19 +44,19 @@ struct Errand {
 
     func run() async throws {
         try await ZooKeeperClient.with(InteropWorker.configuration(servers: servers)) { client in
-            await tell("ready")
+            await report("ready")
             do {
                 try await run(client)
             } catch LockError.permitsDisagree(_, _, let found) {
-                await tell("there are \(found ?? 0)")
+                await report("there are \(found ?? 0)")
             } catch LockError.stripesDisagree(_, _, let found) {
-                await tell("there are \(found?.count ?? 0)")
+                await report("there are \(found?.count ?? 0)")
             }
         }
     }
 
-    /// Goes on when it is told to.
-    private func tell(_ outcome: String) async {
+    /// Prints the outcome and waits for the signal to continue.
+    private func report(_ outcome: String) async {
         await InteropWorker.tellAndAwaitOrder(outcome)
     }
 
@@ -65,54 +66,54 @@ struct Errand {
         options.payload = Array(text.utf8)
         switch kind {
         case .read:
-            try await client.readWriteLock(path, options: options).readLock.withLock { _ in await tell("holds") }
+            try await client.readWriteLock(path, options: options).readLock.withLock { _ in await report("holds") }
         case .look:
             let queue = try await client.queue(of: NodePath(path))
             let entries = queue.entries.map { entry in
                 let payload = String(decoding: entry.owner?.payload ?? [], as: UTF8.self)
                 return "\(entry.claim) \(entry.owner?.label ?? "nobody") \(payload)"
             }
-            await tell(entries.joined(separator: ", "))
+            await report(entries.joined(separator: ", "))
         case .heed:
             try await client.lock(path, options: options).withLock { lease in
-                await tell("holds")
+                await report("holds")
                 for await case .revocationRequested(let request) in lease.events {
-                    return await tell("asked: \(request.reason ?? "")")
+                    return await report("asked: \(request.reason ?? "")")
                 }
             }
         case .revoke:
             let holder = try await client.lock(path).revoke(reason: text)
-            await tell("asked \(holder?.owner?.label ?? "nobody")")
+            await report("asked \(holder?.owner?.label ?? "nobody")")
         case .lead:
             var options = LeaderElection.Options()
             options.data = Array(text.utf8)
-            try await client.election(path, options: options).withLeadership { _ in await tell("leads") }
+            try await client.election(path, options: options).withLeadership { _ in await report("leads") }
         case .leader:
             let leader = try await client.election(path).leader()
-            await tell(String(decoding: leader?.data ?? [], as: UTF8.self))
+            await report(String(decoding: leader?.data ?? [], as: UTF8.self))
         case .permits:
             let semaphore = try client.semaphore(path, permits: Int(text) ?? 0)
-            let isFree: Void? = try await semaphore.withPermitsIfAvailable { _ in await tell("holds") }
-            if isFree == nil { await tell("none is free") }
+            let isFree: Void? = try await semaphore.withPermitsIfAvailable { _ in await report("holds") }
+            if isFree == nil { await report("none is free") }
         case .stripes:
             let lock = try client.stripedLock(path, stripes: Int(text) ?? 0)
             let isFree: Void? = try await lock.withLockIfAvailable("row") { lease in
-                await tell("holds \(lease.path.name)")
+                await report("holds \(lease.path.name)")
             }
-            if isFree == nil { await tell("taken") }
+            if isFree == nil { await report("taken") }
         case .claim:
             var options = BatchClaim.Options()
             options.label = text
             let batch = try await client.batchClaim(path, options: options).claim(["row"], upTo: 1)
             await batch.release(cleanly: false)
             let attempts = batch.items.map { "attempt \($0.attempt) after \($0.previousOwner?.label ?? "nobody")" }
-            await tell(attempts.first ?? "taken")
+            await report(attempts.first ?? "taken")
         case .once:
             let result = try await client.runOnce(path).value { _ in Array(text.utf8) }
-            await tell(String(decoding: result, as: UTF8.self))
+            await report(String(decoding: result, as: UTF8.self))
         case .invalidate:
             try await client.runOnce(path).invalidate()
-            await tell("done")
+            await report("done")
         }
     }
 }

@@ -3,27 +3,27 @@ import Logging
 import ZooKeeper
 import ZooKeeperLocks
 
-/// This package's recipes as a worker; ../README.md tells how one is started and what it does.
+/// A worker process that runs this package's recipes. ../README.md describes its arguments and behaviour.
 ///
 ///     interop-worker NAME SERVERS ROOT WITNESS CONTENDERS CYCLES HOLD RECIPE NAMING
 ///
-/// With fewer arguments it does an ``Errand``.
+/// With fewer arguments, it runs a ``OneShotCommand``.
 @main struct InteropWorker {
     enum Recipe: String {
         case lock
         case readWrite = "read-write"
         case read
-        /// Each writer becomes a reader before it is done.
+        /// Each writer downgrades to a read lock before releasing.
         case downgrade
         case semaphore
         case election
-        /// The lock and another one at once.
+        /// Acquires the lock and a second lock atomically.
         case multi
         /// One of several stripes.
         case stripe
-        /// One item, as a batch of its own.
+        /// Claims a batch that contains a single item.
         case claim
-        /// Nothing is locked: to see what is found out then.
+        /// Takes no lock, to verify that the tests detect the resulting violations.
         case none
     }
 
@@ -31,8 +31,8 @@ import ZooKeeperLocks
 
     let path: NodePath
     let counter: NodePath
-    let witness: Witness
-    /// `nil`: until told.
+    let eventLog: Witness
+    /// How long to hold the lock. If `nil`, the worker holds it until it is told to continue.
     let hold: Duration?
     let recipe: Recipe
     let naming: ContenderNaming
@@ -47,14 +47,14 @@ import ZooKeeperLocks
     }
 
     private static func start(_ arguments: [String]) async throws {
-        if let errand = Errand(arguments) { return try await errand.run() }
+        if let command = Errand(arguments) { return try await command.run() }
         guard arguments.count == 10, let contenders = Int(arguments[5]), let cycles = Int(arguments[6]),
-            let witness = Witness(file: arguments[4], name: arguments[1]), let recipe = Recipe(rawValue: arguments[8]),
+            let eventLog = Witness(file: arguments[4], name: arguments[1]), let recipe = Recipe(rawValue: arguments[8]),
             let naming = ContenderNaming.allCases.first(where: { "\($0)" == arguments[9] })
         else { throw UsageError() }
         let worker = InteropWorker(
             path: try NodePath("\(arguments[3])/lock"), counter: try NodePath("\(arguments[3])/counter"),
-            witness: witness, hold: Int(arguments[7]).map { .milliseconds($0) }, recipe: recipe, naming: naming)
+            eventLog: eventLog, hold: Int(arguments[7]).map { .milliseconds($0) }, recipe: recipe, naming: naming)
         let configuration = configuration(servers: arguments[2])
         try await ZooKeeperClient.with(configuration) { first in
             try await ZooKeeperClient.with(configuration) { second in
@@ -67,7 +67,8 @@ import ZooKeeperLocks
                     }
                     try await group.waitForAll()
                 }
-                // The sessions stay until the queue has been looked at: what was left in it goes with them.
+                // Keep the sessions open until the test has inspected the queue, because closing them would delete any
+                // leftover znodes.
                 await tellAndAwaitOrder("done")
             }
         }
@@ -84,7 +85,8 @@ import ZooKeeperLocks
         _ = "\(text)\n".withCString { write(descriptor, $0, strlen($0)) }
     }
 
-    /// Blocks the main thread, on which nothing else happens. The end of standard input is an order like any other.
+    /// Prints `state` and waits for a line on standard input, or for the end of input. This blocks the main thread,
+    /// which has no other work.
     @MainActor static func tellAndAwaitOrder(_ state: String) {
         print(state, to: STDOUT_FILENO)
         _ = readLine()
@@ -93,7 +95,7 @@ import ZooKeeperLocks
     private func contend(_ number: Int, _ client: ZooKeeperClient, cycles: Int) async throws {
         for cycle in 0..<cycles {
             try await self.cycle(client, number: number, writes: (number + cycle) % 3 == 0)
-            // So that they do not all come back in the same order.
+            // Add jitter so that the contenders do not always re-enter in the same order.
             try await Task.sleep(for: .milliseconds(Int.random(in: 0..<10)))
         }
     }
@@ -121,7 +123,7 @@ import ZooKeeperLocks
             try await semaphore.withPermits { lease in try await increment(client, lease) }
         case .election:
             var options = LeaderElection.Options()
-            // The others do not wait for that either.
+            // The other libraries do not wait for a confirmed lease either.
             options.waitsForConfirmedLease = false
             let election = try LeaderElection(path, client: client, options: options)
             try await election.withLeadership { lease in try await increment(client, lease) }
@@ -140,7 +142,7 @@ import ZooKeeperLocks
                     return true
                 }
                 if isMine { return }
-                // Nobody is told when an item is free again.
+                // There is no notification when an item becomes available, so poll.
                 try await Task.sleep(for: .milliseconds(2))
             }
         case .none:
@@ -152,21 +154,21 @@ import ZooKeeperLocks
         try await increment(client, String(lease.node.name), lease.fencingToken)
     }
 
-    /// Read, increment, write: an update is lost as soon as somebody else does the same meanwhile.
+    /// Increments the counter non-atomically, so that an update is lost if another worker does the same concurrently.
     private func increment(_ client: ZooKeeperClient, _ node: String, _ token: FencingToken? = nil) async throws {
-        witness.begin(.alone, node, token)
+        eventLog.begin(.alone, node, token)
         let value = try await value(client)
         try await pause()
         _ = try await client.set(counter, data: Array("\(value + 1)".utf8))
-        witness.end(.alone, node, from: value, to: value + 1)
+        eventLog.end(.alone, node, from: value, to: value + 1)
     }
 
     private func observe(_ client: ZooKeeperClient, _ lease: Lease) async throws {
         let node = String(lease.node.name)
-        witness.begin(.shared, node, lease.fencingToken)
+        eventLog.begin(.shared, node, lease.fencingToken)
         let before = try await value(client)
         try await pause()
-        witness.end(.shared, node, from: before, to: try await value(client))
+        eventLog.end(.shared, node, from: before, to: try await value(client))
     }
 
     private func value(_ client: ZooKeeperClient) async throws -> Int {

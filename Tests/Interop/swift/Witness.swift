@@ -1,7 +1,7 @@
 import Glibc
 import ZooKeeperLocks
 
-/// Appends lines to a file that all programs write to: their order is that of what happened.
+/// Appends lines to a file shared by all workers, so that the order of the lines reflects the order of events.
 struct Witness: Sendable {
     enum Claim: String {
         case alone, shared
@@ -10,7 +10,7 @@ struct Witness: Sendable {
     private let descriptor: Int32
     private let name: String
 
-    /// `nil` when there is no such file.
+    /// Returns `nil` if the file does not exist.
     init?(file: String, name: String) {
         descriptor = open(file, O_WRONLY | O_APPEND | O_CLOEXEC)
         guard descriptor >= 0 else { return nil }
@@ -18,15 +18,15 @@ struct Witness: Sendable {
     }
 
     func begin(_ claim: Claim, _ node: String, _ token: FencingToken?) {
-        tell("begin \(claim) \(name) \(node)" + (token.map { " \($0)" } ?? ""))
+        append("begin \(claim) \(name) \(node)" + (token.map { " \($0)" } ?? ""))
     }
 
     func end(_ claim: Claim, _ node: String, from: Int, to: Int) {
-        tell("end \(claim) \(name) \(node) \(from) \(to)")
+        append("end \(claim) \(name) \(node) \(from) \(to)")
     }
 
-    private func tell(_ line: String) {
-        // One write, which the system appends as a whole.
+    private func append(_ line: String) {
+        // Use a single write, which the kernel appends atomically.
         _ = "\(line)\n".withCString { write(descriptor, $0, strlen($0)) }
     }
 }

@@ -2,8 +2,8 @@ import ZooKeeper
 import ZooKeeperLocks
 
 extension Contender {
-    /// Tasks that all want one lock, again and again, over one or more sessions.
-    static func contend(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    /// Runs tasks that repeatedly compete for one lock over one or more sessions.
+    static func contend(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let clients = try await sessions.first(request.sessions ?? 8)
         let (contenders, grants) = (request.contenders ?? 8, request.grants ?? 100)
         let log = GrantLog(contenders: contenders)
@@ -17,18 +17,19 @@ extension Contender {
                         let entered = ContinuousClock.now
                         let lease = try await lock.acquire()
                         log.granted(lease.fencingToken, to: number, enteredAt: entered)
-                        log.releases()
+                        log.recordRelease()
                         await lease.release()
                     }
                 }
             }
             try await group.waitForAll()
         }
-        return log.answer(elapsed: .now - start)
+        return log.response(elapsed: .now - start)
     }
 
-    /// A queue that is released as a chain: each holds for a number of round trips, and lets the next one in.
-    static func chain(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    /// Builds a queue of waiters and then drains it. Each waiter holds the lock for the given number of round trips
+    /// before releasing it to the next.
+    static func chain(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let clients = try await sessions.first(request.sessions ?? 8)
         let (depth, roundTrips) = (request.depth ?? 10, request.roundTrips ?? 0)
         let log = GrantLog(contenders: depth + 1)
@@ -42,22 +43,22 @@ extension Contender {
                 let lock = try client.lock(request.path)
                 group.addTask {
                     let begin = ContinuousClock.now
-                    let told = Once { entered.yield() }
-                    let lease = try await lock.acquire(onPosition: { _ in told() })
+                    let signalEntered = Once { entered.yield() }
+                    let lease = try await lock.acquire(onPosition: { _ in signalEntered() })
                     log.granted(lease.fencingToken, to: number, turn: number, enteredAt: begin)
                     for _ in 0..<roundTrips { _ = try await client.exists(lock.path) }
-                    log.releases()
+                    log.recordRelease()
                     await lease.release()
                 }
-                // One by one, so that the order is known.
+                // Enqueue the waiters one at a time so that their order is known.
                 await positions.next()
             }
             try await Task.sleep(for: .milliseconds(request.settleMs ?? 300))
             let start = ContinuousClock.now
-            log.releases()
+            log.recordRelease()
             await head.release()
             try await group.waitForAll()
-            return log.answer(elapsed: .now - start)
+            return log.response(elapsed: .now - start)
         }
     }
 }

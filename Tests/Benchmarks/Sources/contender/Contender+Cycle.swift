@@ -2,14 +2,14 @@ import ZooKeeper
 import ZooKeeperLocks
 
 extension Contender {
-    /// Locks that nobody else wants, over one session, each taken and released again and again.
-    static func cycle(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    /// Repeatedly acquires and releases uncontended locks over one session.
+    static func cycle(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let client = try await sessions.first(1)[0]
         let (count, cycles) = (request.locks ?? 1, request.cycles ?? 100)
         let locks = try (0..<count).map {
             try client.lock(count == 1 ? request.path : "\(request.path)-\($0)", options: request.options)
         }
-        // The paths are made by the first.
+        // Warm up, because the first acquisition creates the lock path.
         for lock in locks { await (try lock.acquire()).release() }
         let start = ContinuousClock.now
         let times =
@@ -19,7 +19,7 @@ extension Contender {
                 for lock in locks { group.addTask { try await cycle(lock, cycles) } }
                 return try await group.reduce(into: []) { $0 += $1 }
             }
-        return Answer(
+        return Response(
             grants: times.count, overlaps: 0, outOfOrder: 0,
             elapsedNs: (ContinuousClock.now - start).nanoseconds, timesNs: times)
     }

@@ -3,15 +3,16 @@ import ZooKeeper
 import ZooKeeperLocks
 
 extension Contender {
-    /// Queues in which nothing happens: the memory that the waiters take, and the CPU time. Without waiters, that of locks held.
-    static func idle(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    /// Measures the memory and CPU time that idle waiters use. With no waiters, it measures the cost of holding the
+    /// locks.
+    static func idle(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let clients = try await sessions.first(request.sessions ?? 8)
         let (locks, waiters) = (request.locks ?? 1, request.waiters ?? 0)
         var leases: [Lease] = []
         for number in 0..<locks {
             leases.append(try await clients[number % clients.count].lock("\(request.path)-\(number)").acquire())
         }
-        var answer = Answer(grants: leases.count)
+        var response = Response(grants: leases.count)
         let before = residentBytes()
         let log = GrantLog(contenders: 1)
         try await withThrowingTaskGroup { group in
@@ -21,36 +22,36 @@ extension Contender {
                 // Where there are enough sessions, no holder shares its session with a waiter.
                 let lock = try clients[(locks + number) % clients.count].lock("\(request.path)-\(number % locks)")
                 group.addTask {
-                    let told = Once { entered.yield() }
-                    let lease = try await lock.acquire(onPosition: { _ in told() })
+                    let signalEntered = Once { entered.yield() }
+                    let lease = try await lock.acquire(onPosition: { _ in signalEntered() })
                     _ = log.mayBegin(limit: waiters)
                     await lease.release()
                 }
-                // So many requests at a time, no more.
+                // Limit the number of waiters that are entering the queue concurrently.
                 if number >= 64 { await positions.next() }
             }
             for _ in 0..<min(64, waiters) { await positions.next() }
             try await Task.sleep(for: .seconds(1))
-            answer.rssBytes = residentBytes() - before
+            response.rssBytes = residentBytes() - before
             let (start, used) = (ContinuousClock.now, cpuTime())
             try await Task.sleep(for: .seconds(request.seconds ?? 5))
-            answer.idleCpuNs = cpuTime() - used
-            answer.idleElapsedNs = (ContinuousClock.now - start).nanoseconds
+            response.idleCpuNs = cpuTime() - used
+            response.idleElapsedNs = (ContinuousClock.now - start).nanoseconds
             for lease in leases { await lease.release() }
             try await group.waitForAll()
         }
-        // Each waiter was let in in the end.
-        if log.mayBegin(limit: waiters) { answer.error = "not everybody was granted a lock" }
-        answer.grants = locks + waiters
-        return answer
+        // Check that every waiter was eventually granted its lock.
+        if log.mayBegin(limit: waiters) { response.error = "some waiters were never granted their lock" }
+        response.grants = locks + waiters
+        return response
     }
 
-    /// One lock, taken and kept until the process ends; the answer comes when it is granted.
-    static func take(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    /// Acquires one lock and holds it until the process exits. Responds as soon as the lock is granted.
+    static func take(_ request: Request, _ sessions: Sessions) async throws -> Response {
         let client = try await sessions.first(1)[0]
         let lease = try await client.lock(request.path).acquire()
-        await Kept.shared.keep(lease)
-        return Answer(grants: 1)
+        await HeldLeases.shared.keep(lease)
+        return Response(grants: 1)
     }
 
     private static func residentBytes() -> Int {
@@ -71,8 +72,8 @@ extension Contender {
 }
 
 /// Leases that are held until the process is killed.
-private actor Kept {
-    static let shared = Kept()
+private actor HeldLeases {
+    static let shared = HeldLeases()
     private var leases: [Lease] = []
 
     func keep(_ lease: Lease) {

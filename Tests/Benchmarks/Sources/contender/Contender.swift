@@ -3,10 +3,11 @@ import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
-/// This package as a contender. Usage: `contender SESSION-TIMEOUT-MS HOST:PORT...`; requests come on standard input.
+/// The benchmark contender for this package. Usage: `contender SESSION-TIMEOUT-MS HOST:PORT...`. It reads requests from
+/// standard input.
 @main
 struct Contender {
-    /// Not asynchronous: valgrind does not survive what such a main does to its thread.
+    /// Synchronous because valgrind cannot handle what an asynchronous `main` does to the main thread.
     static func main() throws {
         let arguments = CommandLine.arguments.dropFirst()
         guard let first = arguments.first, let timeout = Int(first), arguments.count > 1 else {
@@ -17,20 +18,20 @@ struct Contender {
         let (decoder, encoder) = (JSONDecoder(), JSONEncoder())
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         encoder.keyEncodingStrategy = .convertToSnakeCase
-        // The main thread reads; the work is done on Swift's own threads, as in a service.
+        // The main thread only reads requests. The work runs on the cooperative thread pool, as it would in a service.
         while let line = readLine() {
-            let answer: Answer
+            let response: Response
             do {
                 let request = try decoder.decode(Request.self, from: Data(line.utf8))
-                answer = Awaited().value(of: {
-                    do { return try await perform(request, sessions) } catch { return Answer(error: "\(error)") }
+                response = BlockingResult().value(of: {
+                    do { return try await perform(request, sessions) } catch { return Response(error: "\(error)") }
                 })
             } catch {
-                answer = Answer(error: "\(error)")
+                response = Response(error: "\(error)")
             }
-            put(String(decoding: try encoder.encode(answer), as: UTF8.self), to: STDOUT_FILENO)
+            put(String(decoding: try encoder.encode(response), as: UTF8.self), to: STDOUT_FILENO)
         }
-        Awaited().value(of: { await sessions.close() })
+        BlockingResult().value(of: { await sessions.close() })
     }
 
     private static func put(_ line: String, to file: Int32) {
@@ -42,7 +43,7 @@ struct Contender {
         }
     }
 
-    private static func perform(_ request: Request, _ sessions: Sessions) async throws -> Answer {
+    private static func perform(_ request: Request, _ sessions: Sessions) async throws -> Response {
         switch request.workload {
         case .cycle: try await cycle(request, sessions)
         case .contend: try await contend(request, sessions)

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Calls a closure the first time.
+/// Runs a closure on the first call and ignores later calls.
 final class Once: Sendable {
     private let isDone = Atomic(false)
     private let body: @Sendable () -> Void

@@ -1,6 +1,6 @@
 import ZooKeeperLocks
 
-/// A line of the coordinator's; see the README. What a workload does not need is absent.
+/// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
         case cycle, contend, chain, idle, hold, wait
@@ -19,7 +19,8 @@ struct Request: Codable, Sendable {
     var waiters: Int?
     var seconds: Double?
     var release: Release?
-    /// The tasks of the process take turns: so many, while others wait.
+    /// If set, the tasks of this process take turns, with at most this many consecutive turns while other processes
+    /// wait.
     var maxConsecutive: Int?
     var lingerMs: Int?
 
@@ -38,17 +39,17 @@ struct Request: Codable, Sendable {
     }
 }
 
-/// The line that answers it.
-struct Answer: Codable, Sendable {
+/// The response line for a request.
+struct Response: Codable, Sendable {
     var error: String?
     var grants: Int?
-    /// Grants while somebody else held: there must be none.
+    /// The number of grants made while another contender held the lock. Must be zero.
     var overlaps: Int?
-    /// Grants to another than the one whose turn it was.
+    /// The number of grants that violated the queue order.
     var outOfOrder: Int?
     var elapsedNs: Int64?
     var longestWaitNs: Int64?
-    /// How many grants the luckiest contender had, and the least lucky one.
+    /// The smallest and largest number of grants that any one contender received.
     var fewest: Int?
     var most: Int?
     var timesNs: [Int64]?

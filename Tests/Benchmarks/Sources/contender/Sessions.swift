@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// Opened when first asked for, and kept.
+/// A pool of sessions that are opened on first use and then reused.
 actor Sessions {
     private let servers: [String]
     private let timeout: Duration
@@ -11,7 +11,8 @@ actor Sessions {
         self.timeout = timeout
     }
 
-    /// The first so many. Each has one server to itself, so that all contenders' sessions are spread in the same way.
+    /// Returns the first `count` clients. Each is pinned to one server, so that every benchmarked library distributes
+    /// its sessions in the same way.
     func first(_ count: Int) async throws -> [ZooKeeperClient] {
         while clients.count < count {
             var configuration = ZooKeeperClient.Configuration(servers: servers[clients.count % servers.count])

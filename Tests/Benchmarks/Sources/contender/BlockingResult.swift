@@ -1,19 +1,19 @@
 import Dispatch
 import Synchronization
 
-/// What a thread waits for that Swift's own threads are at work on.
-final class Awaited<Value: Sendable>: Sendable {
+/// Blocks the calling thread until asynchronous work on the cooperative thread pool has produced a value.
+final class BlockingResult<Value: Sendable>: Sendable {
     private let result = Mutex<Value?>(nil)
-    private let isThere = DispatchSemaphore(value: 0)
+    private let finished = DispatchSemaphore(value: 0)
 
     func value(of work: @escaping @Sendable () async -> Value) -> Value {
         Task.detached { [self] in
             let value = await work()
             result.withLock { $0 = value }
-            isThere.signal()
+            finished.signal()
         }
         while true {
-            isThere.wait()
+            finished.wait()
             if let value = result.withLock({ $0 }) { return value }
         }
     }
