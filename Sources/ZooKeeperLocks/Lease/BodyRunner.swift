@@ -122,7 +122,7 @@ extension Lease: BodyRunner {
             // Whatever has joined a lease counts as part of the body that the lease was granted to.
             if !isNested { holder?.watchOverrun(origin: origin) }
         }
-        guard contender.options.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
+        guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
         let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { stop() } }
         return BodyStopID(lossHandler: handler, observer: observer?.0)
     }
@@ -134,7 +134,7 @@ extension Lease: BodyRunner {
 
     func giveBack(after end: BodyEnd) async { await release() }
 
-    var endsWithService: Bool { contender.options.bodyEndsAtShutdown && !contender.options.bodyIsService }
+    var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
 }
 
 extension Result where Success == Void, Failure == any Error {

@@ -38,10 +38,10 @@ extension Owner {
     }
 
     /// Returns the data that a contender writes into its znode.
-    static func record(_ options: DistributedLock.Options, takesTurns: Bool = false) -> [UInt8] {
-        options.payload == nil
-            ? entering(label: options.label, takesTurns: takesTurns)
-            : current(label: options.label, payload: options.payload, takesTurns: takesTurns).data
+    static func record(_ configuration: QueueConfiguration, takesTurns: Bool = false) -> [UInt8] {
+        configuration.payload == nil
+            ? entering(label: configuration.label, takesTurns: takesTurns)
+            : current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
     }
 
     private static func tail(_ label: String?, _ takesTurns: Bool, _ pid: Int32) -> [UInt8] {

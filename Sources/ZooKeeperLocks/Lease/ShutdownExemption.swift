@@ -20,7 +20,7 @@ extension ShutdownExemption {
         for enclosing in bodies {
             let lease = enclosing.body.lease
             // An elected service receives the shutdown itself, so its waits end like those of any other service.
-            if lease?.contender.options.bodyIsService == true { continue }
+            if lease?.contender.configuration.bodyIsService == true { continue }
             let held = lease?.contender.driver.paths ?? (enclosing.body.holder as? ClaimedBatch).map { [$0.path] } ?? []
             // An unstructured task that requests its starter's lock is the next holder, not a part of the current one.
             // If it were exempt, a chain of such tasks would keep the shutdown from ever ending.

@@ -92,7 +92,7 @@ final class PermitTransition: Sendable {
     ) async throws(LockError) -> PermitReserve? {
         let reserve = try await patience.ask(about: entrance.path) { () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
-                stored - permits, of: stored, at: entrance.path, acl: entrance.options.acl, entrance.client)
+                stored - permits, of: stored, at: entrance.path, acl: entrance.configuration.acl, entrance.client)
         }
         state.withLock { if $0.stored == stored { $0.reserve = reserve } }
         return reserve

@@ -47,7 +47,8 @@ extension ZooKeeperClient {
             if found == permits, try await !hasReserve(semaphore.path, patience) { return }
             let entrance = try checked { () throws(ZooKeeperError) in
                 try QueueEntrance(
-                    semaphore.path, client: self, options: semaphore.options, policy: .whole(of: found),
+                    semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options),
+                    policy: .whole(of: found),
                     operation: "semaphore")
             }
             do throws(LockError) {
@@ -96,7 +97,8 @@ extension ZooKeeperClient {
             // The path comes first, since its holder may still ask for a key.
             let pathLease = try await checked { [options] () throws(ZooKeeperError) in
                 try QueueEntrance(
-                    lock.path, client: self, options: options, policy: .exclusive, parentData: old,
+                    lock.path, client: self, configuration: QueueConfiguration(options), policy: .exclusive,
+                    parentData: old,
                     operation: "change of stripes")
             }.acquire(timeout: timeout?.rest(since: begin), onPosition: nil, file: #fileID, line: #line)
             do throws(LockError) {

@@ -13,7 +13,7 @@ extension Contender: LeaseHolder {
     /// The instant until which the session that the lease depends on is guaranteed to live.
     var validUntil: ContinuousClock.Instant {
         guard let grant = state.withLock({ $0.grant }) else { return .now }
-        return grant.session.validUntil(confirmed: options.waitsForConfirmedLease)?.instant ?? grant.time.instant
+        return grant.session.validUntil(confirmed: configuration.waitsForConfirmedLease)?.instant ?? grant.time.instant
     }
 
     func lossByNow(_ stage: BodyStage?) -> LossReason? {
@@ -23,7 +23,9 @@ extension Contender: LeaseHolder {
         }
         if loss != nil || isReleased { return loss }
         // Called in inner loops, and at each turn in the process, so the usual case comes first.
-        if let until = session?.validUntil(confirmed: options.waitsForConfirmedLease), Uptime.now < until { return nil }
+        if let until = session?.validUntil(confirmed: configuration.waitsForConfirmedLease), Uptime.now < until {
+            return nil
+        }
         guard ContinuousClock.now >= validUntil else { return nil }
         // Once one caller has seen that the lease is over, it stays over for everybody.
         endEarly(.leaseExpired)
@@ -95,7 +97,7 @@ extension Contender: LeaseHolder {
     /// Releases the lock once. All callers wait for the same release, unless the options say that nobody waits.
     func release() async {
         requestRelease()
-        guard options.release == .awaited else { return }
+        guard configuration.awaitsRelease else { return }
         await withUnsafeContinuation { waiter in
             let isOver = state.withLock { state in
                 if !state.isReleaseOver { state.releases.append(waiter) }

@@ -83,7 +83,7 @@ final class Contender: Sendable {
 
     var client: ZooKeeperClient { entrance.client }
     var path: NodePath { entrance.path }
-    var options: DistributedLock.Options { entrance.options }
+    var configuration: QueueConfiguration { entrance.configuration }
 
     // MARK: Wait
 
@@ -141,7 +141,7 @@ final class Contender: Sendable {
         if let timer { TimerThread.shared.cancel(timer) }
         if let onReport {
             onReport(.concluded(outcome))
-        } else if case .granted = outcome, let limit = options.maximumHold {
+        } else if case .granted = outcome, let limit = configuration.maximumHold {
             // The time counts from the grant, not from when the task resumes, since that task may be the one that is
             // stuck.
             limitHold(to: limit)

@@ -48,7 +48,7 @@ extension MachineDriver {
         guard !remains.isEmpty else { return nil }
         for path in paths {
             let contenders = (remains[path] ?? []).compactMap { ContenderName($0) }
-            let first = contenders.first { policy.isInTheWay($0, entrance.options.rules) }
+            let first = contenders.first { policy.isInTheWay($0, entrance.configuration.rules) }
             guard let first else { continue }
             if let permits = policy.permits, case .permits(let count) = policy.claim {
                 // There may be enough others.
@@ -129,7 +129,7 @@ extension MachineDriver {
 
     /// Does the same with a watch on a whole queue, and forgets the previous one on it: the new listing shows whatever
     /// that one would have reported. Otherwise there would be one more for each contender that comes or goes.
-    func keepListWatch(_ watch: WatchID, ofQueue queue: Int = 0, of entry: Entry) -> Bool {
+    func keepListWatch(_ watch: WatchID, ofQueue queue: Int, of entry: Entry) -> Bool {
         let (isCurrent, previous) = withCore { core -> (Bool, WatchID?) in
             guard core.entry === entry else { return (false, nil) }
             return (true, core.listWatches.updateValue(watch, forKey: queue))

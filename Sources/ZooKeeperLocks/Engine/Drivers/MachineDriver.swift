@@ -26,6 +26,8 @@ protocol ContenderEvent: Sendable {
     static var patienceEnded: Self { get }
     static var release: Self { get }
     static func leaseEnded(_ reason: LossReason) -> Self
+    /// Wraps an event for the queue with the given index.
+    static func inQueue(_ queue: Int, _ event: QueueMachine.Event) -> Self
 }
 
 protocol SessionNeeds: Equatable, Sendable {
@@ -46,6 +48,14 @@ protocol MachineDriver: ContenderDriver {
     var entrance: QueueEntrance { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
+
+    func path(ofQueue queue: Int) -> NodePath
+
+    /// Returns whether the znode with this name belongs to the contender.
+    func owns(_ name: String) -> Bool
+
+    /// Returns whether a watch on this znode can be deferred because the contender holds the lock.
+    func defersWatch(on name: String) -> Bool
 
     /// Returns whether nobody else is expected in the queue.
     func countsOnVacancy(_ session: Session) -> Bool
@@ -105,7 +115,7 @@ private enum NeedsChange {
 
 extension MachineDriver {
     var client: ZooKeeperClient { entrance.client }
-    var options: DistributedLock.Options { entrance.options }
+    var configuration: QueueConfiguration { entrance.configuration }
     /// The deadline for the answer to a request that is made right now.
     var deadline: ContinuousClock.Instant { .now + client.configuration.requestTimeout }
 
@@ -153,7 +163,7 @@ extension MachineDriver {
         // session come too late to matter.
         guard entry == nil || entry === core.entry else { return Work(actions: []) }
         let standing = core.hasConcluded ? nil : core.entry?.session.standing
-        let isValid = standing?.isValid(at: .now, confirmed: options.waitsForConfirmedLease) ?? false
+        let isValid = standing?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
         var work = Work(actions: core.machine.handle(event, leaseIsValid: isValid), entry: core.entry)
         guard core.entry != nil else { return work }
         let needs = core.machine.needs

@@ -3,7 +3,7 @@ import ZooKeeper
 /// Sends the machine's questions to the servers, and passes the answers back. ``MultiLockMachine/Question`` defines the
 /// request for each question. This extension adds what a question needs beyond a single request.
 extension MultiLockDriver {
-    var writing: QueueMachine.Writing { .init(acl: options.acl) }
+    var writing: QueueMachine.Writing { .init(acl: configuration.acl) }
 
     func ask(_ action: MultiLockMachine.Action, _ entry: Entry) {
         switch action {
@@ -71,21 +71,10 @@ extension MultiLockDriver {
         }
     }
 
-    /// Lists a queue. Contenders of this session that ask at the same time share one listing.
-    private func list(
-        _ path: NodePath, _ entry: Entry,
-        _ event: @escaping @Sendable (Result<QueueListing, RequestFailure>) -> MultiLockMachine.Event
-    ) {
-        entry.session.list(path, within: client.configuration.requestTimeout) {
-            let queue = $0.map { $0.read { QueueListing($0) } }
-            entry.post(event(queue.mapError { $0.lacking("read", on: path) }))
-        }
-    }
-
     private func create(_ uuid: String, _ entry: Entry) {
         let question = MultiLockMachine.Question.create(uuid: uuid)
         var writing = writing
-        writing.record = Owner.record(options)
+        writing.record = Owner.record(configuration)
         let request = question.request(on: paths, entrance.policy, writing)
         entry.session.submit(request, deadline: deadline) { [self] result in
             let result = result.mapError { failure in
@@ -124,7 +113,8 @@ extension MultiLockDriver {
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         let (session, deadline) = (entry.session, deadline)
-        session.ensureExists(path, data: data, acl: options.acl, from: stripes?.path, deadline: deadline) { result in
+        session.ensureExists(path, data: data, acl: configuration.acl, from: stripes?.path, deadline: deadline) {
+            result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return handler(result) }
             // Another path may be the missing one, and this one may exist. A client that may not create it is not told
             // so.
@@ -147,21 +137,12 @@ extension MultiLockDriver {
         case .list(let step): list(paths[queue], entry) { .inQueue(queue, .listed(step: step, $0)) }
         case .listAndWatch: listAndWatch(question, in: queue, entry)
         case .look: submit(.inQueue(queue, question), entry)
-        case .watch(let name):
-            guard isHeld else { return watch(name, question, in: queue, entry) }
-            // Most locks are held only briefly, and without competition these would be many of the requests in each
-            // cycle.
-            entry.session.putOff { [weak self] in
-                guard let self, isHeld else { return }
-                watch(name, question, in: queue, entry)
-            }
+        case .watch(let name): watch(name, question, in: queue, entry)
         // A ``MultiLockMachine`` takes the places in all queues together. The remaining questions belong to other
         // recipes.
         case .create, .makeParents, .poke, .replace, .prove, .flush, .readNode, .delete: break
         }
     }
-
-    private var isHeld: Bool { withCore { $0.machine.isHeld } }
 }
 
 /// Queues that nobody else has entered lately; see ``Vacancy``.

@@ -50,6 +50,10 @@ final class MultiLockDriver: MachineDriver {
 
     // MARK: For the machine
 
+    func path(ofQueue queue: Int) -> NodePath { paths[queue] }
+    func owns(_ name: String) -> Bool { withCore { ContenderName.isName(name, of: $0.machine.uuid) } }
+    func defersWatch(on name: String) -> Bool { withCore { $0.machine.isHeld } }
+
     func meet(_ needs: MultiLockMachine.Needs, insteadOf old: MultiLockMachine.Needs, of entry: Entry) {
         var notes = withCore(\.notes)
         if needs.predecessors != old.predecessors { listen(to: needs.predecessors, entry, &notes.listeners) }
@@ -64,7 +68,7 @@ final class MultiLockDriver: MachineDriver {
     private func keepProven(_ provenNode: MultiLockMachine.ProvenNode, of entry: Entry) -> [Session.ProvenNodeID] {
         provenNode.nodes.map { node in
             guard provenNode.isHeld else { return entry.session.keepProven(path(node), onEnd: nil) }
-            return entry.session.keepProven(path(node), confirmed: options.waitsForConfirmedLease) { end in
+            return entry.session.keepProven(path(node), confirmed: configuration.waitsForConfirmedLease) { end in
                 switch end {
                 case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
                 case .nodeIsGone: entry.post(.nodeGone(node))

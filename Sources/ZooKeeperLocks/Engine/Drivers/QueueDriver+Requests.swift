@@ -9,27 +9,16 @@ extension QueueDriver {
         case .list(let step):
             // A listing that is already under way is good enough. The next one would come after the removal, and would
             // lack the own node.
-            let isLastLook = step == QueueMachine.lastLookStep
-            entry.session.list(path, within: client.configuration.requestTimeout, joining: isLastLook) { [path] in
-                let queue = $0.map { $0.read { QueueListing($0) } }
-                entry.post(.listed(step: step, queue.mapError { $0.lacking("read", on: path) }))
-            }
-        case .listAndWatch: listAndWatch(question, entry)
+            list(path, joining: step == QueueMachine.lastLookStep, entry) { .listed(step: step, $0) }
+        case .listAndWatch: listAndWatch(question, in: 0, entry)
         case .makeParents:
             entry.session.ensureExists(
-                path, data: entrance.parentData, acl: options.acl,
-                from: options.isWithinRecipe ? path.parent : nil, deadline: deadline
+                path, data: entrance.parentData, acl: configuration.acl,
+                from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline
             ) {
                 entry.post(question.event($0.map { .done }))
             }
-        case .watch(let name):
-            guard isHeld(name) else { return watch(name, question, entry) }
-            // Most locks are held only briefly, and without competition this request would be a third of those in each
-            // cycle.
-            entry.session.putOff { [weak self] in
-                guard let self, isHeld(name) else { return }
-                watch(name, question, entry)
-            }
+        case .watch(let name): watch(name, question, in: 0, entry)
         case .poke(let name): poke(name, question, entry)
         case .prove(_, let step): prove(question, step, entry)
         case .delete(let name, _): delete(name, question, entry)
@@ -50,15 +39,15 @@ extension QueueDriver {
     }
 
     private var writing: QueueMachine.Writing {
-        .init(record: withCore(\.notes.record), parentData: entrance.parentData, acl: options.acl)
+        .init(record: withCore(\.notes.record), parentData: entrance.parentData, acl: configuration.acl)
     }
 
     private func create(_ question: QueueMachine.Question, _ entry: Entry) {
         let policy = entrance.policy
-        let record = Owner.record(options, takesTurns: takesTurns)
+        let record = Owner.record(configuration, takesTurns: takesTurns)
         // Other contenders never write the record again, and thousands of them may wait.
         if policy.isCounted || policy.claim == .write { withCore { $0.notes.record = record } }
-        let request = question.request(on: path, .init(record: record, acl: options.acl))
+        let request = question.request(on: path, .init(record: record, acl: configuration.acl))
         entry.session.submit(request, deadline: deadline) { [path] in
             let answer = $0.map { QueueMachine.Answer($0, in: entry.session.id) }
                 .mapError { $0.lacking("create", on: path) }
@@ -77,7 +66,7 @@ extension QueueDriver {
         let firstNode = withCore(\.machine.firstNode)
         let first = firstNode?.string == name ? firstNode?.sequence.rawValue : nil
         if let first { session.isLeaving(first, at: path) }
-        session.submit(question.request(on: path, .init(acl: options.acl)), deadline: deadline) { [path] in
+        session.submit(question.request(on: path, .init(acl: configuration.acl)), deadline: deadline) { [path] in
             if let first, case .success = $0 { session.hasLeft(first, at: path, deadline: deadline) }
             entry.post(question.event($0.map { _ in .done }))
         }
@@ -138,13 +127,6 @@ extension QueueDriver {
                 }
                 replace(name, question, writing, entry)
             }
-        }
-    }
-
-    private func isHeld(_ name: String) -> Bool {
-        withCore { core in
-            guard let provenNode = core.machine.provenNode else { return false }
-            return provenNode.isHeld && provenNode.own.name == name
         }
     }
 }

@@ -29,7 +29,7 @@ final class QueueDriver: MachineDriver {
         self.takesTurns = takesTurns
         self.onPosition = onPosition
         let machine = QueueMachine(
-            onlyIfAvailable: onlyIfAvailable, policy: entrance.policy, rules: entrance.options.rules)
+            onlyIfAvailable: onlyIfAvailable, policy: entrance.policy, rules: entrance.configuration.rules)
         core = Locked(DriverCore(machine, Notes()))
     }
 
@@ -46,6 +46,16 @@ final class QueueDriver: MachineDriver {
     var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
     // MARK: For the machine
+
+    func path(ofQueue queue: Int) -> NodePath { path }
+    func owns(_ name: String) -> Bool { withCore { $0.machine.isOwn(name) } }
+
+    func defersWatch(on name: String) -> Bool {
+        withCore { core in
+            guard let provenNode = core.machine.provenNode else { return false }
+            return provenNode.isHeld && provenNode.own.name == name
+        }
+    }
 
     func countsOnVacancy(_ session: Session) -> Bool { session.countsOnVacancy(at: path) }
 
@@ -69,7 +79,7 @@ final class QueueDriver: MachineDriver {
         let name = provenNode.own.name
         let node = path.appending(unchecked: name)
         guard provenNode.isHeld else { return entry.session.keepProven(node, onEnd: nil) }
-        return entry.session.keepProven(node, confirmed: options.waitsForConfirmedLease) { end in
+        return entry.session.keepProven(node, confirmed: configuration.waitsForConfirmedLease) { end in
             switch end {
             case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
             case .nodeIsGone: entry.post(.nodeGone(name))
@@ -125,4 +135,6 @@ extension QueueMachine: ContenderMachine {
     var needs: Needs { Needs(provenNode: provenNode, predecessor: awaited) }
 }
 
-extension QueueMachine.Event: ContenderEvent {}
+extension QueueMachine.Event: ContenderEvent {
+    static func inQueue(_ queue: Int, _ event: Self) -> Self { event }
+}

@@ -6,7 +6,7 @@ import ZooKeeper
 final class QueueEntrance: Sendable {
     let path: NodePath
     let client: ZooKeeperClient
-    let options: DistributedLock.Options
+    let configuration: QueueConfiguration
     let policy: QueuePolicy
     /// The data that the path is created with.
     let parentData: [UInt8]
@@ -16,63 +16,28 @@ final class QueueEntrance: Sendable {
     ///   - parentData: The data that the path is created with; `nil` for that of the policy.
     ///   - operation: The name of the recipe, for errors.
     init(
-        _ path: NodePath, client: ZooKeeperClient, options: DistributedLock.Options, policy: QueuePolicy,
+        _ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration, policy: QueuePolicy,
         parentData: [UInt8]? = nil, operation: String
     ) throws(ZooKeeperError) {
-        try Self.check(path, options, roomForNames: 128, operation: operation)
-        guard options.fairness == .strict || policy.claim == .exclusive else {
+        try configuration.validate(for: path, roomForNames: 128, operation: operation)
+        guard configuration.turns == nil || policy.claim == .exclusive else {
             throw ZooKeeperError(
                 .invalidArgument, operation: operation, path: path,
                 detail: "a \(operation) has to be strictly fair: only with a lock can tasks take turns")
         }
         self.path = path
         self.client = client
-        self.options = options
+        self.configuration = configuration
         self.policy = policy
         self.parentData = parentData ?? policy.parentData
         metrics = LockMetrics.of(client)
-    }
-
-    /// Checks what every recipe requires of its path and options.
-    ///
-    /// - Parameter roomForNames: The largest length of the names of znodes below the path, in bytes.
-    static func check(
-        _ path: NodePath, _ options: DistributedLock.Options, roomForNames: Int, operation: String
-    ) throws(ZooKeeperError) {
-        func refuse(_ detail: String) -> ZooKeeperError {
-            ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: detail)
-        }
-        guard path != .root else { throw refuse("the root cannot be a \(operation): name a path below it") }
-        guard path.string.utf8.count <= NodePath.maximumLength - roomForNames else {
-            throw ZooKeeperError(
-                .invalidPath, operation: operation, path: path,
-                detail: "the path is too long: leave \(roomForNames) bytes for the names below it")
-        }
-        guard options.label?.utf8.count ?? 0 <= Owner.maximumLabelLength else {
-            throw ZooKeeperError(
-                .dataTooLarge, operation: operation, path: path,
-                detail: "the label has more than \(Owner.maximumLabelLength) bytes")
-        }
-        guard options.payload?.count ?? 0 <= Owner.maximumPayloadLength else {
-            throw ZooKeeperError(
-                .dataTooLarge, operation: operation, path: path,
-                detail: "the payload has more than \(Owner.maximumPayloadLength) bytes")
-        }
-        if let hold = options.maximumHold, hold < .seconds(1) {
-            throw refuse("a maximum hold of \(hold) is not allowed: use one second or more")
-        }
-        if let fault = options.fairness.fault { throw refuse(fault) }
-        guard !options.acl.isEmpty else {
-            throw ZooKeeperError(
-                .invalidACL, operation: operation, path: path, detail: "the list of access rights is empty")
-        }
     }
 
     /// Creates an entrance that differs from `other` only in its policy.
     init(_ other: QueueEntrance, policy: QueuePolicy) {
         path = other.path
         client = other.client
-        options = other.options
+        configuration = other.configuration
         metrics = other.metrics
         self.policy = policy
         parentData = policy.parentData
@@ -135,10 +100,22 @@ final class QueueEntrance: Sendable {
                 detail: "a timeout of \(timeout) is not allowed: use zero to try once, or more"))
     }
 
-    /// See ``DistributedLock/tryAcquire(file:line:)``.
+    /// Acquires the lock only if it is available, and returns `nil` otherwise.
     func tryAcquire(file: String, line: Int) async throws(LockError) -> Lease? {
         try await unlessTimedOut { () async throws(LockError) in
             try await acquire(timeout: .zero, onPosition: nil, file: file, line: line)
         }
+    }
+}
+
+/// Returns what `acquire` returns; `nil` if it timed out.
+func unlessTimedOut<Held: Sendable>(
+    _ acquire: () async throws(LockError) -> Held
+) async throws(LockError) -> Held? {
+    do throws(LockError) {
+        return try await LockSpan.expectingTimeout(acquire)
+    } catch {
+        if case .timedOut = error { return nil }
+        throw error
     }
 }

@@ -31,7 +31,7 @@ struct WaitPlan: Sendable {
         let bodies = RunningBody.enclosing
         // A candidate has no reason to keep waiting, since a shutdown would cancel its term anyway.
         let exemption =
-            bodies.isEmpty || entrance.options.bodyEndsAtShutdown
+            bodies.isEmpty || entrance.configuration.bodyEndsAtShutdown
             ? .none : ShutdownExemption(for: paths ?? [entrance.path], on: entrance.client, in: bodies)
         isForHolder = exemption.fromClient
         guard timeout != .zero else {

@@ -57,12 +57,10 @@ public struct BatchClaim: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
-        var rules = DistributedLock.Options()
-        rules.label = options.label
-        rules.payload = options.payload
-        rules.acl = options.acl
-        rules.maximumHold = options.maximumHold
-        try QueueEntrance.check(path, rules, roomForNames: ClaimPaths.roomForNames, operation: "batch claim")
+        try QueueConfiguration(
+            label: options.label, payload: options.payload, acl: options.acl, maximumHold: options.maximumHold
+        )
+        .validate(for: path, roomForNames: ClaimPaths.roomForNames, operation: "batch claim")
         self.path = path
         self.client = client
         self.options = options

@@ -61,15 +61,15 @@ public struct LeaderElection: Sendable {
         _ path: NodePath, client: ZooKeeperClient, options: Options, leadsService: Bool
     ) throws(ZooKeeperError) {
         self.options = options
-        var lockOptions = DistributedLock.Options()
-        lockOptions.label = options.label
-        lockOptions.payload = options.data.isEmpty ? nil : options.data
-        lockOptions.acl = options.acl
-        lockOptions.waitsForConfirmedLease = options.waitsForConfirmedLease
-        lockOptions.maximumHold = options.maximumTerm
-        lockOptions.bodyEndsAtShutdown = true
-        lockOptions.bodyIsService = leadsService
-        lock = try DistributedLock(path, client: client, options: lockOptions)
+        var configuration = QueueConfiguration()
+        configuration.label = options.label
+        configuration.payload = options.data.isEmpty ? nil : options.data
+        configuration.acl = options.acl
+        configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
+        configuration.maximumHold = options.maximumTerm
+        configuration.bodyEndsAtShutdown = true
+        configuration.bodyIsService = leadsService
+        lock = try DistributedLock(path, client: client, configuration: configuration)
     }
 
     // MARK: Leading

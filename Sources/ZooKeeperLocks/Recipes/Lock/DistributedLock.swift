@@ -28,97 +28,12 @@ public import ZooKeeper
 ///   order or request creates them faster than that. Use a ``StripedLock`` in that case: it has a lock for each key,
 ///   over a fixed number of paths.
 public struct DistributedLock: Sendable {
-    /// The settings of a lock. Most other recipes have the same ones.
-    public struct Options: Sendable {
-        /// A description of the program for others who look at the queue, at most 4096 bytes; see ``Owner/label``.
-        public var label: String?
-        /// Data for others who look at the queue, in any format that they agree on: an address, for example. At most
-        /// 65536 bytes; see ``Owner/payload``. Everybody who lists the queue reads it.
-        public var payload: [UInt8]?
-        /// The rights on the contender's znode, and on the lock's path if it is created. Missing parents of the path
-        /// are created open to everybody, so that one private lock does not shut out all others there. To keep a parent
-        /// to yourself, create it first (`ZooKeeperClient.ensureExists`). If an existing path
-        /// does not grant enough rights, the error says which one is missing.
-        public var acl = Self.open
-        /// Whether the lock is granted, and held, only under a lease that a second proof has confirmed.
-        ///
-        /// Otherwise, a session that was idle is granted a free lock in one round trip, under a *provisional* lease.
-        /// That is sound as long as the leader's pings and the followers' relays together are late by less than a third
-        /// of the session timeout, minus half a tick. A confirmed lease tolerates either delay, up to 0.3 of the
-        /// timeout. With a `tickTime` in the client's configuration, leases are longer, and you should count on a
-        /// twelfth in all. The confirmation takes about a twelfth of the session timeout, and no time for a contender
-        /// that has been next in line for a plain lock for that long.
-        public var waitsForConfirmedLease = false
-        /// The longest time that one holder may keep the lock, one second or more; `nil` for no limit.
-        ///
-        /// The time counts from the grant, even while the caller's actor is busy and has not noticed the grant. A
-        /// holder that is alive but stuck is warned when a tenth of the time is left (``LeaseEvent/holdEnds(_:)``). At
-        /// the end of the time its lease is lost, and its body is cancelled, or not begun. After another tenth of the
-        /// time its znode is deleted, whether the holder has stopped or not. If the tasks of a process take turns, each
-        /// turn is limited instead: the znode stays, and the next turn begins with a larger token.
-        public var maximumHold: Duration?
-        /// Whether a `withLock` inside the body of another `withLock` of the same lock joins its lease, instead of
-        /// failing. Both locks need this option, the same path and the same client.
-        ///
-        /// The same applies to the two sides of a ``DistributedReadWriteLock`` and to the permits of a
-        /// ``DistributedSemaphore``. A ``MultiLock`` and a ``StripedLock`` refuse this option.
-        ///
-        /// Whether a call is inside a body is decided by a task-local value. So tasks that the body starts
-        /// (`async let`, a group, `Task { }`; not `Task.detached`) join too, one at a time, in the order in which they
-        /// ask. They exclude each other, but not the body that started them. The lock is released when the outermost
-        /// body and everything that has joined have ended, including tasks that the body does not await. A lease that
-        /// has ended is never joined: a task that comes later, or was still waiting to join, enters the queue like
-        /// everybody else. Joining a lease that was lost while its body still runs throws
-        /// ``LockError/lost(_:_:token:)``.
-        ///
-        /// ``acquire(timeout:onPosition:file:line:)`` and ``tryAcquire(file:line:)`` neither join nor are joined, since
-        /// their leases are not bound to a body. Two tasks that have joined and wait for each other wait for ever, as
-        /// with any lock.
-        public var isReentrant = false
-        /// The naming of the contender's znode, for programs that use another library on the same path.
-        public var naming = ContenderNaming.curator
-        /// Whether a release waits for the servers.
-        public var release = Release.awaited
-        /// Whether the tasks of all processes are served in the order in which they ask, or the tasks of this process
-        /// share one place in the queue and take turns.
-        public var fairness = Fairness.strict
-
-        /// Whether a shutdown of the client cancels the body, which would otherwise go on for as long as the service.
-        var bodyEndsAtShutdown = false
-        /// Whether the body hears by itself when the service group shuts down, and is not cancelled for that.
-        var bodyIsService = false
-        /// Whether the path's parent belongs to the same recipe, and has the same rights.
-        var isWithinRecipe = false
-        /// Only ``QueueRules/sound`` is ever used, except by the soak, which has to notice when a rule is left out.
-        var rules = QueueRules.sound
-
-        // All locks of a program share one array: there may be as many locks as waiting tasks.
-        private static let open: [ACL] = [.open]
-
-        /// Creates the default options.
-        public init() {}
-    }
-
-    /// Whether ``Lease/release()``, and with it the end of a `withLock`, waits until the servers have removed the
-    /// znode.
-    ///
-    /// The znode is removed in either case, however often the connection is lost in the meantime. If the process ends
-    /// first, the znode is removed with the session. The next holder never begins before the body has ended.
-    public enum Release: Hashable, Sendable {
-        /// The release waits for the servers, for at most a second if they do not answer.
-        case awaited
-        /// The release does not wait. Without competition, an acquire and a release then take half the time. Requests
-        /// that the caller makes next through the same client are executed after the removal; others may still see the
-        /// lock held at that moment.
-        case background
-    }
-
     /// The path of the lock.
     public var path: NodePath { entrance.path }
     /// The client whose session holds the lock.
     public var client: ZooKeeperClient { entrance.client }
     /// The settings that the lock was created with.
-    public var options: Options { entrance.options }
+    public var options: Options { Options(entrance.configuration) }
     let entrance: QueueEntrance
     /// Set if the tasks of this process take turns.
     private let share: ProcessTurns.Share?
@@ -127,8 +42,13 @@ public struct DistributedLock: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(path, client: client, configuration: QueueConfiguration(options))
+    }
+
+    init(_ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration) throws(ZooKeeperError) {
         entrance = try QueueEntrance(
-            path, client: client, options: options, policy: QueuePolicy(claim: .exclusive, naming: options.naming),
+            path, client: client, configuration: configuration,
+            policy: QueuePolicy(claim: .exclusive, naming: configuration.naming),
             operation: "lock")
         share = ProcessTurns.shared(entrance)
     }
@@ -172,8 +92,110 @@ public struct DistributedLock: Sendable {
     /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, and ``LockError/session(_:)`` if there is no
     ///   answer within the client's request timeout.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
-        guard let share else { return try await entrance.tryAcquire(file: file, line: line) }
-        return try await share.turns.tryAcquire(share, entrance, file: file, line: line)
+        try await tryAcquire(timeout: .zero, file: file, line: line)
+    }
+
+    /// Waits for the lock for at most `timeout`; returns `nil` if it was not obtained by then. Use
+    /// ``acquire(timeout:onPosition:file:line:)`` to learn who was ahead.
+    ///
+    /// ```swift
+    /// guard let lease = try await lock.tryAcquire(timeout: .seconds(5)) else { return }
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - timeout: The longest time to wait in all. Zero takes the lock only if it is free. The result is also `nil`
+    ///     if no server could be reached in that time; with zero, ``LockError/session(_:)`` is thrown after the request
+    ///     timeout instead.
+    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
+    ///   - line: The line of the call, for the same.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`. A wait that a
+    ///   shutdown ends throws ``LockError/session(_:)`` with the code `closed`.
+    public func tryAcquire(
+        timeout: Duration, file: String = #fileID, line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await acquire(timeout: timeout, file: file, line: line)
+        }
+    }
+
+    // MARK: Scoped locking
+
+    /// Runs `body` while holding the lock.
+    ///
+    /// The body runs on the caller's actor and may use its state, captured variables and values that are not
+    /// `Sendable`. It has a task of its own: if the lock is lost, the body is cancelled, and only the body. If the lock
+    /// is lost before the body has begun, because the caller's actor was busy, the body is not run. The lock is
+    /// released when the body has ended, never before.
+    ///
+    /// - Parameters:
+    ///   - timeout: The longest time to wait for the lock; `nil` for no limit. It does not limit the body.
+    ///   - isolation: The actor that `body` runs on: that of the caller.
+    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
+    ///   - line: The line of the call, for the same.
+    ///   - body: What to do while the lock is held. Receives the lease.
+    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws; what `body` throws;
+    ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body had ended, and the body threw no error of
+    ///   its own (a `CancellationError` does not count). If the calling task is cancelled, the body is cancelled, and
+    ///   this method returns or throws what the body does.
+    public func withLock<R>(
+        timeout: Duration? = nil,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+    }
+
+    /// Runs `body` while holding the lock if the lock is free; otherwise returns `nil` without running it.
+    ///
+    /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    public func withLockIfAvailable<R>(
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await withLockIfAvailable(timeout: .zero, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` while holding the lock if it is obtained within `timeout`; otherwise returns `nil` without running
+    /// it.
+    ///
+    /// ```swift
+    /// let isSold = try await lock.withLockIfAvailable(timeout: .seconds(2)) { lease in
+    ///     try await stock.sell(token: lease.fencingToken)
+    /// }
+    /// if isSold == nil { print("too many ask for it now") }
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - timeout: The longest time to wait, as in ``tryAcquire(timeout:file:line:)``. It does not limit the body.
+    ///   - isolation: The actor that `body` runs on: that of the caller.
+    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
+    ///   - line: The line of the call, for the same.
+    ///   - body: What to do while the lock is held. Receives the lease.
+    /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this lock.
+    public func withLockIfAvailable<R>(
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(timeout: timeout, file: file, line: line)
+        }?.run(body, isolation: isolation)
+    }
+
+    func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> QueueEntrance.BodyLease {
+        guard entrance.configuration.isReentrant else {
+            return QueueEntrance.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
+        }
+        return try await entrance.joinOrAcquire(timeout: timeout, file: file, line: line) {
+            rest, _ async throws(LockError) in
+            try await acquire(timeout: rest, file: file, line: line)
+        }
     }
 }
 

@@ -32,7 +32,7 @@ public struct MultiLock: Sendable {
     /// The client whose session holds the locks.
     public var client: ZooKeeperClient { entrance.client }
     /// The settings that the multi-lock was created with.
-    public var options: Options { entrance.options }
+    public var options: Options { Options(entrance.configuration) }
     private let entrance: QueueEntrance
     private let stripes: (path: NodePath, layout: StripeLayout)?
 
@@ -72,15 +72,18 @@ public struct MultiLock: Sendable {
         guard options.fairness == .strict else {
             throw refuse("taking turns within a process could cause deadlocks: set `fairness` to `.strict`")
         }
+        let configuration = QueueConfiguration(options)
         let policy = QueuePolicy(claim: .exclusive, naming: options.naming)
         for path in self.paths.dropFirst() {
-            _ = try QueueEntrance(path, client: client, options: options, policy: policy, operation: operation)
+            _ = try QueueEntrance(
+                path, client: client, configuration: configuration, policy: policy, operation: operation)
         }
-        entrance = try QueueEntrance(first, client: client, options: options, policy: policy, operation: operation)
+        entrance = try QueueEntrance(
+            first, client: client, configuration: configuration, policy: policy, operation: operation)
         self.stripes = stripes
         // This transaction is as large as the one that will be sent.
         let operations = MultiLockMachine.entry(
-            self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(options),
+            self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(configuration),
             acl: options.acl)
         if let flaw = Request.commit(operations).flaw {
             throw ZooKeeperError(
@@ -137,6 +140,18 @@ public struct MultiLock: Sendable {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
+    /// Waits for all locks for at most `timeout`; returns `nil` if they were not obtained by then. See
+    /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
+    ///
+    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, except `timedOut`.
+    public func tryAcquire(
+        timeout: Duration, file: String = #fileID, line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await acquire(timeout: timeout, file: file, line: line)
+        }
+    }
+
     /// Runs `body` while holding all locks. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` in
     /// all respects.
     ///
@@ -150,8 +165,7 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        let lease = try await acquire(timeout: timeout, file: file, line: line)
-        return try await lease.run(body, isolation: isolation)
+        try await acquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding all locks if all of them are free; otherwise returns `nil` without running it.
@@ -163,8 +177,21 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        guard let lease = try await tryAcquire(file: file, line: line) else { return nil }
-        return try await lease.run(body, isolation: isolation)
+        try await withLocksIfAvailable(timeout: .zero, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` while holding all locks if they are obtained within `timeout`; otherwise returns `nil` without
+    /// running it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Throws: What ``withLocks(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of these locks.
+    public func withLocksIfAvailable<R>(
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await tryAcquire(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
     }
 }
 

@@ -58,11 +58,13 @@ public struct DistributedReadWriteLock: Sendable {
         self.options = options
         readLock = try Side(
             entrance: QueueEntrance(
-                path, client: client, options: options, policy: QueuePolicy(claim: .read, naming: options.naming),
+                path, client: client, configuration: QueueConfiguration(options),
+                policy: QueuePolicy(claim: .read, naming: options.naming),
                 operation: "read lock"))
         writeLock = try Side(
             entrance: QueueEntrance(
-                path, client: client, options: options, policy: QueuePolicy(claim: .write, naming: options.naming),
+                path, client: client, configuration: QueueConfiguration(options),
+                policy: QueuePolicy(claim: .write, naming: options.naming),
                 operation: "write lock"))
     }
 
@@ -103,6 +105,18 @@ public struct DistributedReadWriteLock: Sendable {
             return try await entrance.tryAcquire(file: file, line: line)
         }
 
+        /// Waits for the lock for at most `timeout`; returns `nil` if it was not obtained by then. See
+        /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
+        ///
+        /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, except `timedOut`.
+        public func tryAcquire(
+            timeout: Duration, file: String = #fileID, line: Int = #line
+        ) async throws(LockError) -> Lease? {
+            try await unlessTimedOut { () async throws(LockError) in
+                try await acquire(timeout: timeout, file: file, line: line)
+            }
+        }
+
         /// Runs `body` while holding the lock. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``
         /// in all respects.
         ///
@@ -115,8 +129,7 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R {
-            let held = try await joinOrAcquire(timeout: timeout, file: file, line: line)
-            return try await held.lease.run(body, in: held.scope, isolation: isolation)
+            try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
         }
 
         /// Runs `body` while holding the lock if it can be obtained at once; otherwise returns `nil` without running
@@ -129,11 +142,25 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            let held = try await unlessTimedOut { () async throws(LockError) in
+            try await unlessTimedOut { () async throws(LockError) in
                 try await joinOrAcquire(timeout: .zero, onlyIfAvailable: true, file: file, line: line)
-            }
-            guard let held else { return nil }
-            return try await held.lease.run(body, in: held.scope, isolation: isolation)
+            }?.run(body, isolation: isolation)
+        }
+
+        /// Runs `body` while holding the lock if it is obtained within `timeout`; otherwise returns `nil` without running
+        /// it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+        ///
+        /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this lock.
+        public func withLockIfAvailable<R>(
+            timeout: Duration,
+            isolation: isolated (any Actor)? = #isolation,
+            file: String = #fileID,
+            line: Int = #line,
+            _ body: (Lease) async throws -> sending R
+        ) async throws -> sending R? {
+            try await unlessTimedOut { () async throws(LockError) in
+                try await joinOrAcquire(timeout: timeout, file: file, line: line)
+            }?.run(body, isolation: isolation)
         }
 
         func joinOrAcquire(

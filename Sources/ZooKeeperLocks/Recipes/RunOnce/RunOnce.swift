@@ -81,13 +81,13 @@ public struct RunOnce: Sendable {
         }
         guard path != .root else { throw refuse("the root cannot hold a result: name a path below it") }
         if let life = options.timeToLive, life <= .zero { throw refuse("a time to live of \(life): use more than 0") }
-        var lockOptions = DistributedLock.Options()
-        lockOptions.label = options.label
-        lockOptions.acl = options.acl
-        lockOptions.isWithinRecipe = true
-        lockOptions.waitsForConfirmedLease = options.waitsForConfirmedLease
-        lockOptions.maximumHold = options.maximumHold
-        lock = try DistributedLock(path.appending("lock"), client: client, options: lockOptions)
+        var configuration = QueueConfiguration()
+        configuration.label = options.label
+        configuration.acl = options.acl
+        configuration.isWithinRecipe = true
+        configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
+        configuration.maximumHold = options.maximumHold
+        lock = try DistributedLock(path.appending("lock"), client: client, configuration: configuration)
         self.path = path
         self.options = options
     }

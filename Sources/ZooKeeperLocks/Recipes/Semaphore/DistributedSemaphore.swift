@@ -65,7 +65,8 @@ public struct DistributedSemaphore: Sendable {
             throw refuse(.invalidArgument, "no other library has such a semaphore: leave `naming` at `.curator`")
         }
         entrance = try QueueEntrance(
-            path, client: client, options: options, policy: .permits(1, of: permits), operation: "semaphore")
+            path, client: client, configuration: QueueConfiguration(options), policy: .permits(1, of: permits),
+            operation: "semaphore")
         guard options.acl.contains(where: { $0.permissions.contains(.write) }) else {
             throw refuse(.invalidACL, "a contender writes to its own znode: grant somebody the right 'write' in `acl`")
         }
@@ -126,8 +127,18 @@ public struct DistributedSemaphore: Sendable {
     public func tryAcquire(
         permits count: Int = 1, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
+        try await tryAcquire(permits: count, timeout: .zero, file: file, line: line)
+    }
+
+    /// Waits for permits for at most `timeout`; returns `nil` if they were not obtained by then. See
+    /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
+    ///
+    /// - Throws: What ``acquire(permits:timeout:onPosition:file:line:)`` throws, except `timedOut`.
+    public func tryAcquire(
+        permits count: Int = 1, timeout: Duration, file: String = #fileID, line: Int = #line
+    ) async throws(LockError) -> Lease? {
         try await unlessTimedOut { () async throws(LockError) in
-            try await acquire(permits: count, timeout: .zero, file: file, line: line)
+            try await acquire(permits: count, timeout: timeout, file: file, line: line)
         }
     }
 
@@ -144,8 +155,7 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        let held = try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
-        return try await held.lease.run(body, in: held.scope, isolation: isolation)
+        try await joinOrAcquire(count, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding permits if they are free and nobody waits; otherwise returns `nil` without running it.
@@ -159,6 +169,23 @@ public struct DistributedSemaphore: Sendable {
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
         try await withPermitsIfAvailable(count, timeout: .zero, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` while holding permits if they are obtained within `timeout`; otherwise returns `nil` without running
+    /// it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Throws: What ``withPermits(_:timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this semaphore.
+    public func withPermitsIfAvailable<R>(
+        _ count: Int = 1,
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+        }?.run(body, isolation: isolation)
     }
 
     func joinOrAcquire(

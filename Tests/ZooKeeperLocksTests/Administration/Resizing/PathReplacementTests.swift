@@ -86,7 +86,7 @@ import ZooKeeperTestKit
             try await old.withPermits { _ in }
             try await client.semaphore("/s", permits: 1, replacing: 3).withPermits { _ in }
             let lease = try await QueueEntrance(
-                old.path, client: client, options: .init(), policy: .whole(of: 3), operation: "semaphore"
+                old.path, client: client, configuration: .init(), policy: .whole(of: 3), operation: "semaphore"
             ).acquire(timeout: nil, onPosition: nil, file: #fileID, line: #line)
             let replacement = PathReplacement(
                 path: old.path, client: client, data: ParentData.semaphore(3), lease: lease)

@@ -58,7 +58,8 @@ import ZooKeeperTestKit
                 let semaphore = try client.semaphore("/permits", permits: 2)
                 let held = try await other.semaphore("/permits", permits: 2).acquire()
                 let entrance = try QueueEntrance(
-                    semaphore.path, client: client, options: .init(), policy: .permits(2, of: 2), operation: "semaphore"
+                    semaphore.path, client: client, configuration: .init(), policy: .permits(2, of: 2),
+                    operation: "semaphore"
                 )
                 let driver = QueueDriver(entrance, onlyIfAvailable: false, onPosition: nil)
                 let contender = Contender(entrance, driver: driver, onlyIfAvailable: false)

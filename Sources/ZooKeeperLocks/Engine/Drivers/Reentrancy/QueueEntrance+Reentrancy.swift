@@ -6,6 +6,13 @@ extension QueueEntrance {
         var lease: Lease
         /// Set for a reentrant recipe.
         var scope: ReentrantScope?
+
+        /// Runs `body` under the lease, and then releases the lease or leaves the scope that it joined.
+        @inline(__always) func run<R>(
+            _ body: (Lease) async throws -> sending R, isolation: isolated (any Actor)?
+        ) async throws -> sending R {
+            try await lease.run(body, in: scope, isolation: isolation)
+        }
     }
 
     /// Joins the lease of an enclosing scope if that gives as much as is asked for; otherwise acquires a lease.
@@ -17,7 +24,7 @@ extension QueueEntrance {
         _ acquire: (Duration?, _ outer: ReentrantScope?) async throws(LockError) -> Lease
     ) async throws(LockError) -> BodyLease {
         // `acquire` refuses an invalid timeout.
-        guard options.isReentrant, timeout.map({ $0 >= .zero }) ?? true else {
+        guard configuration.isReentrant, timeout.map({ $0 >= .zero }) ?? true else {
             return BodyLease(lease: try await acquire(timeout, nil))
         }
         let begin = ContinuousClock.now

@@ -18,7 +18,7 @@ extension ProcessTurns {
         let observed = ObservedWait(entrance)
         if let turn = take() {
             onPosition?(turn.contender.position(ahead: 0))
-            if let limit = entrance.options.maximumHold { turn.limitHold(to: limit) }
+            if let limit = entrance.configuration.maximumHold { turn.limitHold(to: limit) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
             observed.ended(with: lease, isHandover: false)
             return lease
@@ -30,15 +30,6 @@ extension ProcessTurns {
         } catch {
             observed.ended(with: error)
             throw error
-        }
-    }
-
-    /// See ``DistributedLock/tryAcquire(file:line:)``.
-    @inline(never) func tryAcquire(
-        _ share: Share, _ entrance: QueueEntrance, file: String, line: Int
-    ) async throws(LockError) -> Lease? {
-        try await unlessTimedOut { () async throws(LockError) in
-            try await acquire(share, entrance, timeout: .zero, onPosition: nil, file: file, line: line)
         }
     }
 
@@ -62,7 +53,7 @@ extension ProcessTurns {
         if entrance.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
         let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
         let waiter = TurnWaiter(
-            maximumHold: entrance.options.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
+            maximumHold: entrance.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
         if let ahead = ask(waiter, mayWait: timeout != .zero, for: share) {
             throw .timedOut(entrance.path, ahead: ahead, holder: nil)
         }
@@ -96,7 +87,7 @@ extension ProcessTurns {
         guard departure == .timedOut else { return error(departure) }
         if let node = heldNode {
             let owner = Owner.current(
-                label: entrance.options.label, payload: entrance.options.payload, takesTurns: true)
+                label: entrance.configuration.label, payload: entrance.configuration.payload, takesTurns: true)
             return .timedOut(entrance.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
         }
         guard let contender = entering, let look = contender.driver.lastLook else {

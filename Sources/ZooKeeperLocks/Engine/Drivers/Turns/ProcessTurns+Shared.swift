@@ -7,25 +7,25 @@ extension ProcessTurns {
     fileprivate struct Key: Hashable, Sendable {
         var client: ObjectIdentifier
         var path: NodePath
-        var fairness: DistributedLock.Fairness
+        var turns: QueueConfiguration.TurnLimits?
         var label: String?
         var payload: [UInt8]?
         var acl: [ACL]
         var waitsForConfirmedLease: Bool
         var naming: ContenderNaming
-        var release: DistributedLock.Release
+        var awaitsRelease: Bool
 
         init(_ entrance: QueueEntrance) {
-            let options = entrance.options
+            let configuration = entrance.configuration
             client = ObjectIdentifier(entrance.client)
             path = entrance.path
-            fairness = options.fairness
-            label = options.label
-            payload = options.payload
-            acl = options.acl
-            waitsForConfirmedLease = options.waitsForConfirmedLease
-            naming = options.naming
-            release = options.release
+            turns = configuration.turns
+            label = configuration.label
+            payload = configuration.payload
+            acl = configuration.acl
+            waitsForConfirmedLease = configuration.waitsForConfirmedLease
+            naming = configuration.naming
+            awaitsRelease = configuration.awaitsRelease
         }
     }
 
@@ -69,11 +69,11 @@ extension ProcessTurns {
 
     /// Returns the share of the turns that a lock with this entrance takes part in; `nil` if the lock is strictly fair.
     static func shared(_ entrance: QueueEntrance) -> Share? {
-        guard case .perProcess(let maxConsecutive, let linger) = entrance.options.fairness else { return nil }
+        guard let limits = entrance.configuration.turns else { return nil }
         let key = Key(entrance)
         return all.withLock { all in
             if let share = all[key]?.share { return share }
-            let share = Share(ProcessTurns(entrance, maxConsecutive: maxConsecutive, linger: linger), key)
+            let share = Share(ProcessTurns(entrance, maxConsecutive: limits.maxConsecutive, linger: limits.linger), key)
             all[key] = Reference(share)
             return share
         }

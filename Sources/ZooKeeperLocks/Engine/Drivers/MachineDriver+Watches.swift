@@ -1,0 +1,100 @@
+import ZooKeeper
+
+/// Listings and watches for one of a driver's queues. `queue` is an index into ``ContenderDriver/paths``.
+extension MachineDriver {
+    /// Lists a queue. Contenders of one session that list the same queue at the same time share one request.
+    ///
+    /// - Parameters:
+    ///   - joining: Whether a listing that is already in flight is recent enough.
+    ///   - event: Creates the event that reports the result.
+    func list(
+        _ path: NodePath, joining: Bool = false, _ entry: Entry,
+        as event: @escaping @Sendable (Result<QueueListing, RequestFailure>) -> Machine.Event
+    ) {
+        entry.session.list(path, within: client.configuration.requestTimeout, joining: joining) {
+            let listing = $0.map { $0.read { QueueListing($0) } }
+            entry.post(event(listing.mapError { $0.lacking("read", on: path) }))
+        }
+    }
+
+    /// Lists a queue and watches its children.
+    func listAndWatch(_ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+        let path = path(ofQueue: queue)
+        do {
+            let watch = try entry.session.reserveWatch(
+                on: path, child: QueueMachine.allChildren, by: .children, handler: watchHandler(in: queue, entry))
+            guard keepListWatch(watch, ofQueue: queue, of: entry) else { return }
+            let request = question.request(on: path, .init(acl: configuration.acl), watch: watch)
+            entry.session.submit(request, deadline: deadline) { result in
+                entry.post(.inQueue(queue, question.event(result.map { .init($0, in: entry.session.id) })))
+            }
+        } catch {
+            entry.post(.inQueue(queue, question.event(.failure(error))))
+        }
+    }
+
+    /// Watches a znode in a queue.
+    ///
+    /// A holder defers the watch on its own znode. Most locks are held only briefly, and without contention this watch
+    /// would be one of only three requests per acquire and release.
+    func watch(_ name: String, _ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+        guard defersWatch(on: name) else { return setWatch(on: name, question, in: queue, entry) }
+        entry.session.putOff { [weak self] in
+            guard let self, defersWatch(on: name) else { return }
+            setWatch(on: name, question, in: queue, entry)
+        }
+    }
+
+    private func setWatch(on name: String, _ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+        do {
+            let isOwn = owns(name)
+            let (watch, progress) = try reserveWatch(on: name, in: queue, isOwn: isOwn, entry)
+            guard keep(watch, of: entry) else { return }
+            // The result must precede any event for the same znode that another thread has queued in the meantime.
+            if progress == .set { return putFirst(.inQueue(queue, question.event(.success(.done))), of: entry) }
+            guard progress == .unasked else { return }
+            let request = question.request(on: path(ofQueue: queue), .init(acl: configuration.acl), watch: watch)
+            entry.session.submit(request, deadline: deadline) { result in
+                // Only data written after the znode was created can contain a revocation request.
+                if isOwn, case .success(.data(let data, let stat)) = result, stat.version > 0,
+                    let request = RevocationRequest(contendersData: data)
+                {
+                    entry.post(.inQueue(queue, .revocationRequested(name, request)))
+                }
+                entry.post(.inQueue(queue, question.event(result.map { _ in .done })))
+            }
+        } catch {
+            entry.post(.inQueue(queue, question.event(.failure(error))))
+        }
+    }
+
+    /// Shares the watch of another contender in the session if there is one, which saves a request. If that watch is
+    /// not set yet, its result is posted when it arrives. A contender must read the data of its own znode, so it never
+    /// shares that watch.
+    private func reserveWatch(
+        on name: String, in queue: Int, isOwn: Bool, _ entry: Entry
+    ) throws(RequestFailure) -> (id: WatchID, progress: Session.WatchProgress) {
+        let (path, handler) = (path(ofQueue: queue), watchHandler(in: queue, entry))
+        if isOwn {
+            return (try entry.session.reserveWatch(on: path, child: name, by: .get, handler: handler), .unasked)
+        }
+        return try entry.session.joinWatch(on: path, child: name, handler: handler) {
+            entry.post(.inQueue(queue, .watched(name, $0)))
+        }
+    }
+
+    private func watchHandler(in queue: Int, _ entry: Entry) -> Session.WatchHandler {
+        // A closure that captures only the entry needs no allocation, and thousands of waiters each keep one.
+        if queue == 0 { return { entry.watchEnded($0, in: 0) } }
+        return { entry.watchEnded($0, in: queue) }
+    }
+}
+
+extension SessionEntry {
+    fileprivate func watchEnded(_ result: Result<Session.WatchNews, RequestFailure>, in queue: Int) {
+        // The end of a session is reported separately.
+        if case .success(let notification) = result {
+            post(.inQueue(queue, .changed(notification.name, notification.kind)))
+        }
+    }
+}

@@ -1,0 +1,73 @@
+import ZooKeeper
+
+/// The engine's settings for one queue. Each recipe derives them from its public options, which document the
+/// properties that have no comment here.
+struct QueueConfiguration: Sendable {
+    /// The limits that apply when the tasks of one process share a contender and take turns.
+    struct TurnLimits: Hashable, Sendable {
+        var maxConsecutive: Int
+        var linger: Duration
+    }
+
+    /// All locks share this array, because a process can have as many lock values as waiting tasks.
+    static let openACL: [ACL] = [.open]
+
+    var label: String?
+    var payload: [UInt8]?
+    var acl = Self.openACL
+    var waitsForConfirmedLease = false
+    var maximumHold: Duration?
+    var isReentrant = false
+    var naming = ContenderNaming.curator
+    /// Whether a release waits for the server's response.
+    var awaitsRelease = true
+    /// `nil` if every acquire is a separate contender.
+    var turns: TurnLimits?
+    /// Whether a client shutdown cancels the body, which would otherwise run for as long as the service does.
+    var bodyEndsAtShutdown = false
+    /// Whether the body is a service. A service observes the graceful shutdown of its group, so it is not cancelled.
+    var bodyIsService = false
+    /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
+    var isWithinRecipe = false
+    var rules = QueueRules.sound
+
+    /// Checks the settings and the path of a recipe.
+    ///
+    /// - Parameters:
+    ///   - roomForNames: The maximum length in bytes of the znode names that the recipe appends to `path`.
+    ///   - operation: The name of the recipe, for error messages.
+    func validate(for path: NodePath, roomForNames: Int, operation: String) throws(ZooKeeperError) {
+        func refuse(_ detail: String) -> ZooKeeperError {
+            ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: detail)
+        }
+        guard path != .root else { throw refuse("the root cannot be a \(operation): name a path below it") }
+        guard path.string.utf8.count <= NodePath.maximumLength - roomForNames else {
+            throw ZooKeeperError(
+                .invalidPath, operation: operation, path: path,
+                detail: "the path is too long: leave \(roomForNames) bytes for the names below it")
+        }
+        guard label?.utf8.count ?? 0 <= Owner.maximumLabelLength else {
+            throw ZooKeeperError(
+                .dataTooLarge, operation: operation, path: path,
+                detail: "the label has more than \(Owner.maximumLabelLength) bytes")
+        }
+        guard payload?.count ?? 0 <= Owner.maximumPayloadLength else {
+            throw ZooKeeperError(
+                .dataTooLarge, operation: operation, path: path,
+                detail: "the payload has more than \(Owner.maximumPayloadLength) bytes")
+        }
+        if let hold = maximumHold, hold < .seconds(1) {
+            throw refuse("a maximum hold of \(hold) is not allowed: use one second or more")
+        }
+        if let turns, turns.maxConsecutive < 1 {
+            throw refuse("at most \(turns.maxConsecutive) turns in a row are not allowed: use one or more")
+        }
+        if let turns, turns.linger < .zero {
+            throw refuse("a linger of \(turns.linger) is not allowed: use zero or more")
+        }
+        guard !acl.isEmpty else {
+            throw ZooKeeperError(
+                .invalidACL, operation: operation, path: path, detail: "the list of access rights is empty")
+        }
+    }
+}
