@@ -35,7 +35,7 @@ extension Target {
     ) -> Target {
         .executableTarget(
             name: name,
-            dependencies: ["Stage", .argumentParser, .locks, .sqlite, .zookeeper] + others,
+            dependencies: ["ExampleSupport", .argumentParser, .locks, .sqlite, .zookeeper] + others,
             path: folder,
             exclude: ["README.md"] + exclude,
             resources: resources,
@@ -59,13 +59,13 @@ let package = Package(
         .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
     ],
     targets: [
-        // What the examples have in common: servers, processes, a database, lines of output.
+        // Code shared by the examples: servers, child processes, the database and output.
         .target(
-            name: "Stage",
+            name: "ExampleSupport",
             dependencies: [
                 .argumentParser, .logging, .sqlite, .subprocess, .testKit, .unixSignals, .zookeeper,
             ],
-            path: "Stage",
+            path: "ExampleSupport",
             swiftSettings: settings
         ),
         .example(
@@ -84,11 +84,12 @@ let package = Package(
         .example("payment", in: "Payment"),
         .example("row-workers", in: "RowWorkers"),
         .example("soak", in: "Soak", [.faultKit, .logging, .serviceLifecycle, .testKit, .unixSignals]),
-        // They start the programs, so those have to be built, too.
+        // The tests run the executables, so they depend on them to have them built.
         .testTarget(
             name: "ServicesTests",
             dependencies: [
-                "flash-sale", "herd", "lock-service", "nightly-report", "payment", "row-workers", "soak", "Stage",
+                "flash-sale", "herd", "lock-service", "nightly-report", "payment", "row-workers", "soak",
+                "ExampleSupport",
                 .faultKit, .httpClient, .locks, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .subprocess, .testKit,
                 .unixSignals, .zookeeper,
             ],

@@ -3,39 +3,40 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// Very many buyers who come at once. Each goes on until it has an answer: at another instance if one does not answer, and always with
-/// the same order.
+/// Simulates many concurrent buyers. Each buyer retries until it gets a response, sending the same order to another
+/// instance if one does not respond.
 struct Crowd: Sendable {
-    /// What came of it for one buyer.
+    /// The result for one buyer.
     enum Outcome: String, Codable, Sendable { case bought, soldOut, changedItsMind, unanswered }
 
     var buyers: Int
-    /// How long a request may take: longer than a buyer waits at a shelf.
+    /// The request timeout, which is longer than the time a buyer waits for a shelf's lock.
     var timeout: Duration
-    /// The instances, such as `http://127.0.0.1:8080`.
+    /// The base URLs of the instances, such as `http://127.0.0.1:8080`.
     var shops: [String]
-    /// Every so many buyers click twice, and every so many do not pay.
-    static let everyOther = (clicksTwice: 10, changesItsMind: 20)
-    private static let buyersOfOneClient = 20
+    /// One buyer in `clicksTwice` submits the order twice, and one in `changesItsMind` does not pay.
+    static let oneIn = (clicksTwice: 10, changesItsMind: 20)
+    private static let buyersPerClient = 20
     /// How long a buyer keeps trying.
     static let patience = Duration.seconds(120)
 
-    /// Lets all of them buy.
+    /// Runs all buyers concurrently.
     ///
-    /// - Parameter onOutcome: Called for each buyer that is done.
-    /// - Returns: How many had each outcome.
+    /// - Parameter onOutcome: Called when a buyer finishes.
+    /// - Returns: The number of buyers with each outcome.
     func buy(onOutcome: @escaping @Sendable (Outcome) -> Void) async throws -> [Outcome: Int] {
         var configuration = HTTPClient.Configuration(timeout: .init(connect: .seconds(10), read: nil))
-        // Nobody waits for somebody else's connection. A client looks through all of its connections for each request, so a few buyers share one.
-        configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 2 * Self.buyersOfOneClient
-        // The next instance may be alive.
+        // Allow enough connections that no request waits for one. An HTTP client scans all of its connections for each
+        // request, so only a few buyers share a client.
+        configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 2 * Self.buyersPerClient
+        // Fail over to the next instance instead of retrying a dead one.
         configuration.connectionPool.retryConnectionEstablishment = false
-        let clients = (0...buyers / Self.buyersOfOneClient).map { [configuration] _ in
+        let clients = (0...buyers / Self.buyersPerClient).map { [configuration] _ in
             HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
         }
         let outcomes = await withTaskGroup(of: Outcome.self) { group -> [Outcome: Int] in
             for number in 0..<buyers {
-                let client = clients[number / Self.buyersOfOneClient]
+                let client = clients[number / Self.buyersPerClient]
                 group.addTask {
                     let outcome = await Buyer(
                         number: number, crowd: buyers, shops: shops, timeout: TimeAmount(timeout), client: client
@@ -51,19 +52,19 @@ struct Crowd: Sendable {
     }
 }
 
-/// One of the crowd.
+/// A simulated buyer.
 private struct Buyer {
     var number: Int
-    /// How many others there are.
+    /// The total number of buyers.
     var crowd: Int
     var shops: [String]
     var timeout: TimeAmount
     var client: HTTPClient
 
-    private static let comingBackEachSecond = 200.0
+    private static let retriesPerSecond = 200.0
 
-    private var changesItsMind: Bool { number % Crowd.everyOther.changesItsMind == 0 }
-    private var clicksTwice: Bool { number % Crowd.everyOther.clicksTwice == 1 }
+    private var changesItsMind: Bool { number % Crowd.oneIn.changesItsMind == 0 }
+    private var clicksTwice: Bool { number % Crowd.oneIn.clicksTwice == 1 }
 
     func buy() async -> Crowd.Outcome {
         let deadline = ContinuousClock.now + Crowd.patience
@@ -75,14 +76,15 @@ private struct Buyer {
             switch receipt?.state {
             case .reserved where changesItsMind: return .changedItsMind
             case .reserved:
-                let paid = await ask("/orders/\(order)/payment", by: deadline)
+                let paid = await post("/orders/\(order)/payment", by: deadline)
                 if paid?.state == .paid { return .bought }
             case .paid: return .bought
             case .soldOut: return .soldOut
             case .lapsed: break
-            // Somebody may not pay. All who wait for that hear of the same moment, and come one after the other.
+            // A reservation may still expire. All waiting buyers receive the same expiry time, so add jitter to spread
+            // out their retries.
             case .allReserved:
-                let spread = Double.random(in: 0...1) * Double(crowd) / Self.comingBackEachSecond
+                let spread = Double.random(in: 0...1) * Double(crowd) / Self.retriesPerSecond
                 try? await Task.sleep(for: .seconds((receipt?.seconds ?? 0) + spread))
             case nil: return .unanswered
             }
@@ -91,11 +93,11 @@ private struct Buyer {
     }
 
     private func receipt(_ order: String, by deadline: ContinuousClock.Instant) async -> Receipt? {
-        await ask("/orders", body: ["key": order, "buyer": "buyer \(number)"], by: deadline)
+        await post("/orders", body: ["key": order, "buyer": "buyer \(number)"], by: deadline)
     }
 
-    /// Asks one instance after the other until one answers.
-    private func ask(_ path: String, body: [String: String]? = nil, by deadline: ContinuousClock.Instant) async
+    /// Sends the request to each instance in turn until one responds.
+    private func post(_ path: String, body: [String: String]? = nil, by deadline: ContinuousClock.Instant) async
         -> Receipt?
     {
         var shop = Int.random(in: shops.indices)

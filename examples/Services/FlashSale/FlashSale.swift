@@ -4,10 +4,10 @@ import ArgumentParser
 struct FlashSale: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "flash-sale",
-        abstract: "A shop that sells limited stock, on several instances at once.",
+        abstract: "A shop that sells limited stock from several concurrent instances.",
         discussion: """
-            Without a subcommand it opens a sale for people, with a page that shows what happens. `flash-sale load` sends \
-            a crowd to a sale, kills an instance, stops another, and counts what was sold.
+            Without a subcommand, opens an interactive sale with a live web page. `flash-sale load` simulates many \
+            buyers, kills one instance, suspends another, and counts what was sold.
             """,
         subcommands: [OpenCommand.self, LoadCommand.self, InstanceCommand.self],
         defaultSubcommand: OpenCommand.self

@@ -1,20 +1,20 @@
 import ArgumentParser
 import Glibc
 import Hummingbird
-import Stage
+import ExampleSupport
 import UnixSignals
 import ZooKeeper
 
-/// What one instance of the shop has to know.
+/// The configuration of one shop instance.
 struct InstanceAssignment: Assignment {
     var sale: Sale
-    /// The number of the instance, from 1 on.
+    /// The instance number, starting at 1.
     var number: Int
-    /// The port to listen on; 0 for any.
+    /// The port to listen on, or 0 for any free port.
     var port: Int
 }
 
-/// One instance of the shop, as a process of its own. Tells its port once it serves.
+/// Runs one shop instance in a child process, and sends its port to the parent once it is listening.
 struct InstanceCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(commandName: "instance", shouldDisplay: false)
 
@@ -22,7 +22,7 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     var assignment: InstanceAssignment
 
     func run() async throws {
-        // Ctrl-C reaches every process of the terminal; the parent decides what happens then.
+        // Ctrl-C is sent to every foreground process of the terminal. Leave it to the parent.
         signal(SIGINT, SIG_IGN)
         endWithParent()
         let sale = assignment.sale

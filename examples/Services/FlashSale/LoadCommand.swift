@@ -1,29 +1,29 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 import Synchronization
 
-/// Sends a crowd, and counts what was sold.
+/// Runs simulated buyers against a sale and counts what was sold.
 struct LoadCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
-        commandName: "load", abstract: "Send a crowd to a sale, kill an instance, stop another, and count.",
-        discussion: "Exit status: 0 if nothing was oversold and everybody had an answer; otherwise 1.")
+        commandName: "load", abstract: "Simulate buyers, kill one instance, suspend another, and count the sales.",
+        discussion: "Exit status: 0 if nothing was oversold and every buyer got a response; otherwise 1.")
 
     @OptionGroup var options: SaleOptions
 
-    @Option(help: "How many buyers come at once.")
+    @Option(help: "The number of concurrent buyers.")
     var buyers = 2000
 
     @Flag(
         inversion: .prefixedNo,
-        help: "Kill one instance in the middle of the sale, and stop another for two session timeouts.")
+        help: "Kill one instance in the middle of the sale, and suspend another for two session timeouts.")
     var faults = true
 
     func validate() throws {
         guard (1...100_000).contains(buyers) else {
-            throw ValidationError("--buyers \(buyers): send between 1 and 100000")
+            throw ValidationError("--buyers \(buyers): must be between 1 and 100000")
         }
         guard !faults || options.instances >= 3 else {
-            throw ValidationError("--instances \(options.instances): with faults, 3 or more; or name --no-faults")
+            throw ValidationError("--instances \(options.instances): faults need at least 3; or pass --no-faults")
         }
     }
 
@@ -31,19 +31,19 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
         let (options, buyers, faults) = (options, buyers, faults)
         let report = Report(isJSON: options.json)
         let verdict = try await untilInterrupted {
-            try await options.open { sale, crew, shops in
+            try await options.open { sale, processes, shops in
                 report.tell(Begun(buyers: buyers, pieces: sale.pieces, pages: shops, usesLock: sale.usesLock))
                 let start = ContinuousClock.now
-                let mishaps = Mishaps(crew: crew, sale: sale, report: report, isOn: faults)
+                let injector = Mishaps(crew: processes, sale: sale, report: report, isOn: faults)
                 let done = Atomic(0)
                 let outcomes = try await Crowd(buyers: buyers, timeout: sale.patience + .seconds(10), shops: shops).buy
                 { outcome in
-                    if outcome == .bought { mishaps.sold() }
+                    if outcome == .bought { injector.sold() }
                     let count = done.add(1, ordering: .relaxed).newValue
-                    if count % 10 == 0 { report.showProgress("\(count) of \(buyers) have an answer") }
+                    if count % 10 == 0 { report.showProgress("\(count) of \(buyers) buyers finished") }
                 }
                 let seconds = (ContinuousClock.now - start) / .seconds(1)
-                await mishaps.over()
+                await injector.over()
                 let store = Store(database: try sale.place.openDatabase())
                 return Verdict(try await store.figures(), pieces: sale.pieces, outcomes, seconds: seconds)
             }
@@ -59,12 +59,12 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
         var pages: [String]
         var usesLock: Bool
         var description: String {
-            "\(buyers) buyers for \(pieces) pieces, \(usesLock ? "under a lock" : "without a lock"); watch at \(pages[0])"
+            "\(buyers) buyers for \(pieces) items, \(usesLock ? "under a lock" : "without a lock"); watch at \(pages[0])"
         }
     }
 }
 
-/// What a sale came to.
+/// The result of a sale.
 struct Verdict: Report.Event {
     var event = "verdict"
     var sold: Int
@@ -90,8 +90,8 @@ struct Verdict: Report.Event {
     var description: String {
         """
         \(sold) sold, \(oversold) oversold, in \(seconds) s
-        \(soldOut) were told that it is sold out, \(changedTheirMinds) did not pay, \(unanswered) had no answer
-        \(refused) writes of former holders were refused by their token
+        \(soldOut) found it sold out, \(changedTheirMinds) did not pay, \(unanswered) got no response
+        \(refused) writes were rejected because of a stale fencing token
         """
     }
 }

@@ -1,17 +1,17 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 
-/// Opens a sale for people.
+/// Opens an interactive sale.
 struct OpenCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
-        commandName: "open", abstract: "Open a sale for people, with a page for each instance, until Ctrl-C.")
+        commandName: "open", abstract: "Run an interactive sale, with a web page for each instance, until Ctrl-C.")
 
     @OptionGroup var options: SaleOptions
 
     private struct Opened: Report.Event {
         var event = "opened"
         var pages: [String]
-        var description: String { "The sale is open: \(pages.joined(separator: "  "))\nCtrl-C closes it." }
+        var description: String { "The sale is open: \(pages.joined(separator: "  "))\nPress Ctrl-C to close it." }
     }
 
     func run() async throws {

@@ -1,11 +1,11 @@
 import Foundation
 import Hummingbird
 import ServiceLifecycle
-import Stage
+import ExampleSupport
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What the shop answers, over HTTP.
+/// Returns the shop's HTTP routes.
 func router(_ shop: Shop) -> Router<BasicRequestContext> {
     let router = Router()
     router.get("/") { _, _ in
@@ -32,49 +32,50 @@ func router(_ shop: Shop) -> Router<BasicRequestContext> {
         )
     }
     router.post("/orders") { request, context in
-        let wish = try await request.decode(as: Wish.self, context: context).checked()
-        return try await answering { try await shop.order(wish.key, buyer: wish.buyer) }
+        let body = try await request.decode(as: OrderRequest.self, context: context).validated()
+        return try await respond { try await shop.order(body.key, buyer: body.buyer) }
     }
     router.post("/orders/:key/payment") { _, context in
         guard let order = try await shop.store.pay(try context.parameters.require("key")) else {
             throw HTTPError(.notFound, message: "no such order")
         }
-        // Too late for this order; a new one may have more luck.
+        // Respond with 410 if the reservation has expired. The buyer can place a new order.
         return try Receipt(order).response(order.state == .lapsed ? .gone : .ok)
     }
     return router
 }
 
-/// What a browser sends to buy a piece.
-private struct Wish: Decodable {
+/// The body of a request to buy an item.
+private struct OrderRequest: Decodable {
     var key: String
     var buyer: String
 
-    /// - Throws: `HTTPError` that says what is wrong.
-    func checked() throws -> Wish {
+    /// - Throws: An `HTTPError` that describes the invalid field.
+    func validated() throws -> OrderRequest {
         let isPlain = key.utf8.allSatisfy { $0 == UInt8(ascii: "-") || Character(UnicodeScalar($0)).isHexDigit }
         guard (8...64).contains(key.utf8.count), isPlain else {
             throw HTTPError(
-                .badRequest, message: "key: 8 to 64 of the characters 0-9, a-f and -; use a UUID for each order")
+                .badRequest, message: "key must be 8 to 64 characters from 0-9, a-f and -; use a UUID for each order")
         }
         guard (1...80).contains(buyer.count), buyer.utf8.count <= 1000 else {
-            throw HTTPError(.badRequest, message: "buyer: a name of up to 80 characters")
+            throw HTTPError(.badRequest, message: "buyer must be a name of 1 to 80 characters")
         }
         return self
     }
 }
 
-/// What a buyer is told.
+/// The response to an order or a payment.
 struct Receipt: Codable {
     enum State: String, Codable { case reserved, paid, lapsed, allReserved, soldOut }
 
     var state: State
-    /// Seconds until the piece goes to somebody else, if it is reserved; if all are, until one may come back.
+    /// For `reserved`, the seconds until the reservation expires. For `allReserved`, the seconds until an item may
+    /// become available.
     var seconds: Double?
 
-    fileprivate init(_ state: State, until moment: Double? = nil) {
+    fileprivate init(_ state: State, until deadline: Double? = nil) {
         self.state = state
-        seconds = moment.map { max(0, $0 - Date().timeIntervalSince1970) }
+        seconds = deadline.map { max(0, $0 - Date().timeIntervalSince1970) }
     }
 
     fileprivate init(_ order: Store.Order) {
@@ -92,24 +93,24 @@ struct Receipt: Codable {
     }
 }
 
-private func answering(_ order: () async throws -> Shop.Answer) async throws -> Response {
+private func respond(_ order: () async throws -> Shop.Answer) async throws -> Response {
     do {
         switch try await order() {
         case .reserved(let order): return try Receipt(order).response(.created)
         case .known(let order): return try Receipt(order).response(order.state == .lapsed ? .gone : .ok)
-        case .allReserved(let moment): return try Receipt(.allReserved, until: moment).response(.conflict)
+        case .allReserved(let deadline): return try Receipt(.allReserved, until: deadline).response(.conflict)
         case .soldOut: return try Receipt(.soldOut).response(.conflict)
         }
     } catch is Store.Refused {
-        throw later("this instance has lost the lock, and the next one has been here")
+        throw retryLater("this instance lost the lock and its write was rejected; retry the order")
     } catch let error as LockError {
-        throw later("\(error)")
+        throw retryLater("\(error)")
     } catch is CancellationError {
-        throw later("interrupted")
+        throw retryLater("interrupted")
     }
 }
 
-/// For what may work at another instance, or in a moment. The browser sends the same order again.
-private func later(_ message: String) -> HTTPError {
+/// Returns a 503 error for a request that may succeed later or on another instance. The browser resends the same order.
+private func retryLater(_ message: String) -> HTTPError {
     HTTPError(.serviceUnavailable, headers: [.retryAfter: "1"], message: message)
 }

@@ -3,14 +3,14 @@ import GRDB
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Sells a piece to whoever asks, once for each order.
+/// Sells at most one item per order.
 struct Shop: Sendable {
-    /// What a buyer is told.
+    /// The result of an order.
     enum Answer: Sendable {
         case reserved(Store.Order)
-        /// The order was there already: a second click, or a browser that asks again.
+        /// The order already exists, because of a double click or a retry.
         case known(Store.Order)
-        /// Nothing is left, but what others have reserved may come back, at the earliest at that moment (in seconds since 1970).
+        /// All remaining items are reserved. One may become available at the given time, in seconds since 1970.
         case allReserved(until: Double)
         case soldOut
     }
@@ -20,22 +20,22 @@ struct Shop: Sendable {
     let client: ZooKeeperClient
     let store: Store
 
-    /// The locks of all shelves are below this path.
+    /// The parent path of the shelves' locks.
     static let path = "/flash-sale/shelves"
-    /// More than shelves: two shelves that share a stripe are served one after the other.
+    /// Far more stripes than shelves, because two shelves that share a stripe cannot be served concurrently.
     private static let stripes = 1024
 
     func order(_ key: String, buyer: String) async throws -> Answer {
         if let order = try await store.order(key) { return .known(order) }
-        // The same order always begins at the same shelf, so that it meets itself there.
+        // Derive the first shelf from the key, so that duplicates of an order contend for the same lock.
         let first = Int(key.utf8.reduce(5381 as UInt32) { $0 &* 33 &+ UInt32($1) } % UInt32(sale.shelves))
         var rest = (0..<sale.shelves).map { (first + $0) % sale.shelves }
         while true {
-            // Nobody waits at a shelf that is empty already.
+            // Do not wait for the lock of a shelf that is already empty.
             let stocked = try await store.stockedShelves()
             guard let index = rest.firstIndex(where: stocked.contains) else {
                 if let lapse = try await store.earliestLapse() { return .allReserved(until: lapse) }
-                // A piece that was reserved may have gone back to a shelf where this buyer has been.
+                // An expired reservation may have returned an item to a shelf that this buyer has already tried.
                 return stocked.isEmpty ? .soldOut : .allReserved(until: Date().timeIntervalSince1970)
             }
             if let answer = try await sell(key, to: buyer, from: rest.remove(at: index)) { return answer }
@@ -49,7 +49,7 @@ struct Shop: Sendable {
         }
     }
 
-    /// What nobody else may do at the same time: look, decide, write.
+    /// The critical section: reads the stock, checks the buyer, and writes the reservation.
     private func take(_ key: String, _ buyer: String, from shelf: Int, token: FencingToken?) async throws -> Answer? {
         if let order = try await store.order(key) { return .known(order) }
         let pieces = try await store.count(shelf: shelf, token: token)
@@ -62,12 +62,12 @@ struct Shop: Sendable {
             try await store.reserve(order, left: pieces - 1, token: token)
             return .reserved(order)
         } catch let error as DatabaseError where error.resultCode == .SQLITE_CONSTRAINT {
-            // It was served at another shelf meanwhile.
+            // A duplicate of this order was filled from another shelf in the meantime.
             return try await store.order(key).map(Answer.known)
         }
     }
 
-    /// Stands for what no statement of a database can do: asking somebody else, such as whoever knows the fraudsters.
+    /// Simulates a call to an external service, such as a fraud check, which cannot be part of a database statement.
     private func checkBuyer() async throws {
         try await Task.sleep(for: .seconds(sale.check))
     }
@@ -78,7 +78,7 @@ struct Shop: Sendable {
         return try client.stripedLock(Self.path, stripes: Self.stripes, options: options)
     }
 
-    /// The path of the lock of each shelf.
+    /// Returns the lock path of each shelf.
     func paths() throws -> [NodePath] {
         let locks = try locks(label: "")
         return (0..<sale.shelves).map { locks.path(of: Self.name($0)) }

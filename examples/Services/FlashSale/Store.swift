@@ -1,54 +1,55 @@
 import Foundation
 import GRDB
-import Stage
+import ExampleSupport
 import ZooKeeperLocks
 
-/// The stock and the orders, in a database that all instances share. It refuses whoever comes with an older token than somebody before.
+/// The stock and the orders, in a database shared by all instances. It rejects a fencing token that is older than the
+/// latest one it has seen for the shelf.
 struct Store: Sendable {
-    /// A piece that somebody has, or had.
+    /// An order for one item.
     struct Order: Codable, FetchableRecord, Sendable {
         enum State: String, Codable { case reserved, paid, lapsed }
 
-        /// Chosen by the buyer's browser, which sends the same one when it submits again.
+        /// The idempotency key. The buyer's browser chooses it and reuses it for retries.
         var key: String
         var buyer: String
         var shelf: Int
         var instance: Int
         var state: State
-        /// When the piece goes to somebody else unless it is paid, in seconds since 1970.
+        /// When the reservation expires unless it is paid, in seconds since 1970.
         var payBy: Double
     }
 
-    /// How the sale stands.
+    /// The current totals of the sale.
     struct Figures: Codable, Equatable, Sendable {
-        /// The pieces that can be bought, including those of expired reservations.
+        /// The items that can be bought, including those of expired reservations.
         var left: Int
         /// The reservations that can still be paid.
         var reserved: Int
-        /// The expired reservations whose pieces return to the shelf when its next buyer arrives.
+        /// The expired reservations whose items return to the shelf when its next buyer arrives.
         var expired: Int
         var paid: Int
-        /// How often somebody was refused who had lost the lock without knowing.
+        /// The number of writes rejected because the writer had lost the lock without noticing.
         var refused: Int
     }
 
-    /// A later holder has been here.
+    /// The token is stale, because a later holder has already accessed the shelf.
     struct Refused: Error {}
 
     let database: DatabasePool
 
-    /// The database has a sale with other figures.
+    /// The database contains a sale with a different number of items or shelves.
     struct OtherSale: Error, CustomStringConvertible {
         var pieces: Int
         var shelves: Int
         var description: String {
-            "the database has a sale of \(pieces) pieces on \(shelves) shelves: name the same with --pieces and --shelves, or another file"
+            "the database contains a sale of \(pieces) items on \(shelves) shelves; pass the same values to --pieces and --shelves, or use another file"
         }
     }
 
-    /// Lays the pieces on the shelves, unless the sale is on already.
+    /// Distributes the items across the shelves, unless the database already contains this sale.
     ///
-    /// - Throws: ``OtherSale``; `DatabaseError`.
+    /// - Throws: ``SaleMismatch`` or `DatabaseError`.
     static func prepare(_ sale: Sale) throws {
         try sale.place.openDatabase().write { database in
             try database.execute(
@@ -105,7 +106,8 @@ struct Store: Sendable {
         }
     }
 
-    /// The shelves that have pieces, or get some back. Without the lock this may be wrong a moment later.
+    /// Returns the shelves that have items or expired reservations. This takes no lock, so the result may be out of
+    /// date.
     func stockedShelves() async throws -> Set<Int> {
         try await database.read { database in
             try Int.fetchSet(
@@ -117,16 +119,17 @@ struct Store: Sendable {
         }
     }
 
-    /// When the first piece goes back unless it is paid, in seconds since 1970; `nil` if none is reserved.
+    /// Returns when the earliest reservation expires, in seconds since 1970, or `nil` if nothing is reserved.
     func earliestLapse() async throws -> Double? {
         try await database.read {
             try Double.fetchOne($0, sql: "SELECT min(payBy) FROM purchase WHERE state = 'reserved'")
         }
     }
 
-    /// Puts back what was not paid in time, and counts what is on the shelf.
+    /// Restocks the items of expired reservations and returns the number of items on the shelf. After this call,
+    /// earlier tokens are rejected.
     ///
-    /// - Throws: ``Refused`` if somebody with a later token was here. From here on, everybody with an earlier one is refused.
+    /// - Throws: ``StaleToken`` if the shelf has already seen a later token.
     func count(shelf: Int, token: FencingToken?) async throws -> Int {
         try await fenced(shelf: shelf, token) { database in
             try database.execute(
@@ -138,9 +141,10 @@ struct Store: Sendable {
         }
     }
 
-    /// Writes down that the buyer has a piece, and how many are left.
+    /// Records the order and the number of items left on its shelf.
     ///
-    /// - Throws: ``Refused``, as above; `DatabaseError` if the order is there already.
+    /// - Throws: ``StaleToken`` if the shelf has already seen a later token, or `DatabaseError` if the order already
+    ///   exists.
     func reserve(_ order: Order, left: Int, token: FencingToken?) async throws {
         try await fenced(shelf: order.shelf, token) { database in
             try database.execute(
@@ -151,9 +155,10 @@ struct Store: Sendable {
         }
     }
 
-    /// Takes a payment. It may come twice, and needs no lock: one statement decides whether it comes in time.
+    /// Records a payment. This is idempotent and needs no lock, because a single statement decides whether the payment
+    /// is in time.
     ///
-    /// - Returns: The order as it is then; `nil` if there is none.
+    /// - Returns: The updated order, or `nil` if there is no such order.
     func pay(_ key: String) async throws -> Order? {
         try await database.write { database in
             let now = Date().timeIntervalSince1970

@@ -3,11 +3,11 @@ import Synchronization
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What the page shows at one moment.
+/// A snapshot of everything that the page shows.
 struct View: Codable, Equatable, Sendable {
-    /// One that holds the lock of a shelf, or waits for it.
+    /// A buyer that holds or waits for a shelf's lock.
     struct Buyer: Codable, Equatable, Sendable {
-        /// The name of the znode, which is new for each wait.
+        /// The name of the znode, which is unique to each acquisition.
         var id: String
         var name: String
     }
@@ -15,9 +15,9 @@ struct View: Codable, Equatable, Sendable {
     /// A shelf and its queue.
     struct Shelf: Codable, Equatable, Sendable {
         var path: String
-        /// The first ones, in the order in which they are served; the first of all holds the lock.
+        /// The front of the queue, in order. The first buyer holds the lock.
         var queue: [Buyer] = []
-        /// How many more wait behind them.
+        /// The number of further waiters that are not listed.
         var more = 0
     }
 
@@ -27,10 +27,10 @@ struct View: Codable, Equatable, Sendable {
     var figures = Store.Figures(left: 0, reserved: 0, expired: 0, paid: 0, refused: 0)
     var shelves: [Shelf] = []
 
-    /// How many of each queue are shown.
+    /// The maximum number of buyers shown for each queue.
     static let longest = 12
 
-    /// The views of one who looks on: the current one, then one after each change, up to five in a second.
+    /// Returns a stream of the current snapshot followed by one for each change, at most five per second.
     static func changes(of shop: Shop) -> AsyncStream<View> {
         AsyncStream { continuation in
             let task = Task {
@@ -43,12 +43,12 @@ struct View: Codable, Equatable, Sendable {
 
     private static func watch(_ shop: Shop, _ continuation: AsyncStream<View>.Continuation) async throws {
         let paths = try shop.paths()
-        let board = Board(paths.map { Shelf(path: $0.string) })
+        let cache = ShelfCache(paths.map { Shelf(path: $0.string) })
         try await withThrowingTaskGroup(of: Void.self) { group in
             for (number, path) in paths.enumerated() {
                 group.addTask {
                     for try await queue in shop.client.queueChanges(of: path) {
-                        board.put(Shelf(queue), at: number)
+                        cache.put(Shelf(queue), at: number)
                         try await Task.sleep(for: pause)
                     }
                 }
@@ -58,8 +58,8 @@ struct View: Codable, Equatable, Sendable {
                 while true {
                     var view = View(pieces: shop.sale.pieces, usesLock: shop.sale.usesLock, instance: shop.instance)
                     view.figures = try await shop.store.figures()
-                    view.shelves = board.shelves
-                    // Also when nothing happens, since only a failed write tells that the page is gone.
+                    view.shelves = cache.shelves
+                    // Send even if nothing has changed, because only a failed write reveals that the page was closed.
                     if view != last?.view || last.map({ .now - $0.sent > .seconds(10) }) ?? true {
                         continuation.yield(view)
                         last = (view, .now)
@@ -75,8 +75,8 @@ struct View: Codable, Equatable, Sendable {
     private static let pause = Duration.milliseconds(200)
 }
 
-/// The queues as they were seen last.
-private final class Board: Sendable {
+/// The latest known state of each queue.
+private final class ShelfCache: Sendable {
     private let state: Mutex<[View.Shelf]>
 
     init(_ shelves: [View.Shelf]) { state = Mutex(shelves) }
@@ -89,7 +89,7 @@ extension View.Shelf {
     init(_ queue: QueueSnapshot) {
         path = queue.path.string
         self.queue = queue.entries.prefix(View.longest).map {
-            View.Buyer(id: String($0.node.name), name: $0.owner?.label ?? "somebody")
+            View.Buyer(id: String($0.node.name), name: $0.owner?.label ?? "unknown")
         }
         more = max(0, queue.entries.count - View.longest)
     }

@@ -1,39 +1,39 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 import ZooKeeper
 
 @main
 struct Herd: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "herd",
-        abstract: "Counts who is woken when a lock is released: the next one, or everybody.",
+        abstract: "Demonstrates the herd effect by counting the waiters that wake up when a lock is released.",
         discussion: """
-            The same queue twice. First each waiter watches the list of all who wait, as the simplest lock would. Then each \
-            watches the one before it, as this project's locks do.
+            Runs the same queue twice. First, each waiter watches the whole queue, as a naive lock would. Then each \
+            waiter watches only its predecessor.
             """
     )
 
-    @Option(help: "How many wait for the lock, each with a session of its own.")
+    @Option(help: "The number of waiters. Each has its own session.")
     var waiters = 100
 
-    @Option(help: "ZooKeeper servers of your own, such as localhost:2181. (default: one that is thrown away)")
+    @Option(help: "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)")
     var servers: String?
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard (2...1000).contains(waiters) else {
-            throw ValidationError("--waiters \(waiters): let between 2 and 1000 wait")
+            throw ValidationError("--waiters \(waiters): must be between 2 and 1000")
         }
     }
 
     func run() async throws {
         let (waiters, servers, report) = (waiters, servers, Report(isJSON: json))
         try await untilInterrupted {
-            try await Place.with(servers: servers) { place in
+            try await Place.with(servers: servers) { environment in
                 report.showProgress("connecting \(waiters) waiters")
-                try await place.withClients(waiters) { clients in
+                try await environment.withClients(waiters) { clients in
                     for watched in Queue.Watched.allCases {
                         let queue = try Queue(watched)
                         report.tell(try await queue.run(clients))
@@ -45,7 +45,7 @@ struct Herd: AsyncParsableCommand, Sendable {
 }
 
 extension Place {
-    /// Runs `body` with so many clients, and closes them afterwards.
+    /// Runs `body` with the given number of clients, and then closes them.
     fileprivate func withClients<R: Sendable>(_ count: Int, _ body: ([ZooKeeperClient]) async throws -> R) async throws
         -> R
     {

@@ -1,14 +1,14 @@
-import Stage
+import ExampleSupport
 import Synchronization
 import ZooKeeper
 
-/// A lock in its simplest form, without anything that makes it safe: whoever has the lowest number holds it.
+/// A minimal lock recipe without any failure handling. The contender with the lowest sequence number holds the lock.
 struct Queue: Sendable {
-    /// What a waiter has itself woken by.
+    /// What each waiter watches.
     enum Watched: String, CaseIterable, Codable, Sendable {
-        /// The list of all who wait.
+        /// The list of all contenders.
         case everybody
-        /// The one before it.
+        /// The contender immediately ahead of it.
         case predecessor
     }
 
@@ -20,17 +20,17 @@ struct Queue: Sendable {
         path = try NodePath("/herd/\(watched.rawValue)")
     }
 
-    /// Lets everybody hold the lock once, and counts who is woken meanwhile.
+    /// Lets each client hold the lock once, and counts the wake-ups.
     func run(_ clients: [ZooKeeperClient]) async throws -> WakeUps {
         try await clients[0].ensureExists(path)
-        // Holds until everybody waits.
+        // This znode holds the lock until all clients are waiting.
         let gate = try await clients[0].create(path.appending("turn-"), mode: .ephemeralSequential).path
         let tally = Tally(clients.count)
         let (ready, continuation) = AsyncStream.makeStream(of: Void.self)
         return try await withThrowingTaskGroup(of: Void.self) { group in
             for client in clients {
                 group.addTask {
-                    // Whoever fails before it waits must not be waited for.
+                    // End the stream so that the loop below does not wait for a client that failed before it queued.
                     defer { continuation.finish() }
                     try await takeTurn(client, tally) { continuation.yield() }
                 }
@@ -40,7 +40,7 @@ struct Queue: Sendable {
                 count += 1
                 if count == clients.count { break }
             }
-            // Throws the first error, which ends the others.
+            // Rethrow the first error, which cancels the other tasks.
             if count < clients.count { for try await _ in group {} }
             let start = ContinuousClock.now
             tally.begin()
@@ -51,34 +51,34 @@ struct Queue: Sendable {
     }
 
     private func takeTurn(_ client: ZooKeeperClient, _ tally: Tally, onWait: () -> Void) async throws {
-        let own = try await client.create(path.appending("turn-"), mode: .ephemeralSequential).path
+        let ownNode = try await client.create(path.appending("turn-"), mode: .ephemeralSequential).path
         var isNew = true
-        while let watch = try await look(client, own) {
+        while let watch = try await nextWatch(client, ownNode) {
             if isNew { onWait() }
             isNew = false
             _ = try await watch.event()
             tally.woken()
         }
         tally.released()
-        try await client.delete(own)
+        try await client.delete(ownNode)
     }
 
-    /// Returns what to wait for; `nil` if it is this one's turn.
-    private func look(_ client: ZooKeeperClient, _ own: NodePath) async throws -> Watch? {
+    /// Returns the watch to wait on, or `nil` if this contender holds the lock.
+    private func nextWatch(_ client: ZooKeeperClient, _ ownNode: NodePath) async throws -> Watch? {
         while true {
             let (names, watch) =
                 watched == .everybody
                 ? try await client.childrenAndWatch(path) : (try await client.children(path), nil)
-            // The numbers have ten digits each, so they sort as text.
-            guard let previous = names.filter({ $0 < own.name }).max() else { return nil }
+            // Sequence numbers are padded to ten digits, so they sort correctly as strings.
+            guard let previous = names.filter({ $0 < ownNode.name }).max() else { return nil }
             if let watch { return watch }
-            let (stat, ofPrevious) = try await client.existsAndWatch(path.appending(previous))
-            if stat != nil { return ofPrevious }
+            let (stat, predecessorWatch) = try await client.existsAndWatch(path.appending(previous))
+            if stat != nil { return predecessorWatch }
         }
     }
 }
 
-/// Counts wake-ups, by the release that caused them.
+/// Counts the wake-ups caused by each release.
 private final class Tally: Sendable {
     private let state: Mutex<(release: Int, wakeUps: [Int], counts: Bool)>
 
@@ -93,7 +93,7 @@ private final class Tally: Sendable {
     }
 }
 
-/// How many were woken at each release.
+/// The number of waiters woken by each release.
 struct WakeUps: Report.Event {
     var event = "wakeUps"
     var watched: Queue.Watched
@@ -106,10 +106,10 @@ struct WakeUps: Report.Event {
         self.seconds = (seconds * 1000).rounded() / 1000
     }
 
-    /// A picture: a bar for each tenth of the releases.
+    /// A bar chart with one bar for each tenth of the releases.
     var description: String {
         let title =
-            watched == .everybody ? "Everybody watches the whole queue" : "Each watches the one before it"
+            watched == .everybody ? "Each waiter watches the whole queue" : "Each waiter watches its predecessor"
         let total = atEachRelease.reduce(0, +)
         let bars = stride(from: 0, to: atEachRelease.count, by: max(1, atEachRelease.count / 10)).map { begin in
             let slice = atEachRelease[begin..<min(atEachRelease.count, begin + max(1, atEachRelease.count / 10))]

@@ -3,13 +3,13 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// A client of the service, as one in any language would be: takes a lock, works, renews, gives it back.
+/// A load-test client that uses only the HTTP API. It acquires a lock, works, renews its claim, and releases the lock.
 struct Client {
     var number: Int
     var addresses: [String]
     var judge: Judge
 
-    private struct Answer {
+    private struct Reply {
         var status: UInt
         var claim: ClaimAnswer?
         /// When the request was sent. `certainFor` counts from here, because the response may have been delayed.
@@ -29,32 +29,32 @@ struct Client {
     private func claim(_ lock: String, until end: ContinuousClock.Instant) async -> (
         ClaimAnswer, certainUntil: ContinuousClock.Instant
     )? {
-        let entered = await ask(
+        let entered = await send(
             .POST, "/\(lock)/claims?wait=5", body: #"{"owner": "client \#(number)", "lifetime": 10}"#)
         guard let entered, var claim = entered.claim, let secret = claim.secret else { return nil }
         var certainUntil = entered.certainUntil
         while claim.state == .waiting {
             guard ContinuousClock.now < end else {
-                _ = await ask(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
+                _ = await send(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
                 return nil
             }
-            let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)?wait=5", secret: secret)
-            if answer?.status == 410 || answer?.status == 404 { return nil }
-            if let answer, let next = answer.claim { (claim, certainUntil) = (next, answer.certainUntil) }
+            let reply = await send(.GET, "/\(lock)/claims/\(claim.claim)?wait=5", secret: secret)
+            if reply?.status == 410 || reply?.status == 404 { return nil }
+            if let reply, let next = reply.claim { (claim, certainUntil) = (next, reply.certainUntil) }
         }
         claim.secret = secret
         // A long poll uses up the promised time when it is counted from the request, so the claim is renewed first.
-        if let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret) {
-            certainUntil = max(certainUntil, answer.certainUntil)
+        if let reply = await send(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret) {
+            certainUntil = max(certainUntil, reply.certainUntil)
         }
         guard ContinuousClock.now < certainUntil else {
-            _ = await ask(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
+            _ = await send(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
             return nil
         }
         return (claim, certainUntil)
     }
 
-    /// Works for a moment, or for so long that the claim has to be renewed.
+    /// Holds the lock briefly or, for every tenth client, long enough that the claim must be renewed.
     private func hold(_ lock: String, _ claim: ClaimAnswer, certainUntil: ContinuousClock.Instant) async {
         guard let secret = claim.secret, let token = claim.token else { return }
         var certainUntil = certainUntil
@@ -64,20 +64,20 @@ struct Client {
         while ContinuousClock.now < done, !isLost {
             try? await Task.sleep(for: min(done - .now, .milliseconds(300)))
             guard ContinuousClock.now < done else { break }
-            let answer = await ask(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret)
-            if let answer, answer.claim?.certainFor != nil {
-                certainUntil = max(certainUntil, answer.certainUntil)
+            let reply = await send(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret)
+            if let reply, reply.claim?.certainFor != nil {
+                certainUntil = max(certainUntil, reply.certainUntil)
                 judge.renewed(lock, by: number, certainUntil: certainUntil)
             } else {
-                isLost = answer?.status == 410 || ContinuousClock.now >= certainUntil
+                isLost = reply?.status == 410 || ContinuousClock.now >= certainUntil
             }
         }
         judge.left(lock, by: number, wasLost: isLost)
-        _ = await ask(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
+        _ = await send(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
     }
 
-    /// Asks any instance; `nil` if it does not answer.
-    private func ask(_ method: HTTPMethod, _ path: String, secret: String? = nil, body: String? = nil) async -> Answer?
+    /// Sends a request to a random instance. Returns `nil` if the instance does not respond.
+    private func send(_ method: HTTPMethod, _ path: String, secret: String? = nil, body: String? = nil) async -> Reply?
     {
         let sent = ContinuousClock.now
         var request = HTTPClientRequest(url: (addresses.randomElement() ?? "") + "/v1/locks" + path)
@@ -93,6 +93,6 @@ struct Client {
         let claim = try? JSONDecoder().decode(ClaimAnswer.self, from: Data(bytes.readableBytesView))
         // An instance that is shutting down rejects new claims immediately; do not retry in a tight loop.
         if method == .POST, claim == nil { try? await Task.sleep(for: .milliseconds(100)) }
-        return Answer(status: response.status.code, claim: claim, sent: sent)
+        return Reply(status: response.status.code, claim: claim, sent: sent)
     }
 }

@@ -2,17 +2,17 @@ import ArgumentParser
 import Foundation
 import Glibc
 import Logging
-import Stage
+import ExampleSupport
 import UnixSignals
 import ZooKeeper
 
-/// What one instance is told.
+/// The configuration of one instance.
 struct Settings: Assignment {
     var servers: String
     var sessionTimeout = Place.defaultSessionTimeout
     var host: String
     var port: Int
-    /// Where the other instances reach this one; `nil` for the host and the port.
+    /// The URL at which other instances reach this one, or `nil` to derive it from the host and port.
     var advertised: String?
     var users: [String: String] = [:]
     var limits = ClaimDesk.Limits()
@@ -31,7 +31,7 @@ struct Settings: Assignment {
 
     /// Serves until one of `signals` arrives.
     ///
-    /// - Parameter onStart: Gets the port.
+    /// - Parameter onStart: Called with the port once the server is listening.
     func serve(signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
         var logger = Logger.ofErrors("lock-service")
         logger.logLevel = logLevel
@@ -40,7 +40,7 @@ struct Settings: Assignment {
     }
 }
 
-/// One instance, as a process that this program starts.
+/// Runs one instance as a child process of `open` or `load`.
 struct InstanceCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(commandName: "instance", shouldDisplay: false)
 
@@ -54,15 +54,15 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     }
 }
 
-/// One instance, for a host or a container of its own.
+/// Runs one standalone instance, for example on its own host or in a container.
 struct ServeCommand: AsyncParsableCommand, Sendable {
-    static let configuration = CommandConfiguration(commandName: "serve", abstract: "Be one instance of the service.")
+    static let configuration = CommandConfiguration(commandName: "serve", abstract: "Run one instance of the service.")
 
     @Option(help: "The ZooKeeper servers, such as zk1:2181,zk2:2181,zk3:2181.")
     var servers: String
 
     @Option(
-        help: "The address to listen on. Others than this machine's own reach it only behind something that speaks TLS."
+        help: "The address to listen on. Expose it to other machines only through a TLS proxy."
     )
     var host = "127.0.0.1"
 
@@ -70,16 +70,18 @@ struct ServeCommand: AsyncParsableCommand, Sendable {
     var port = 8090
 
     @Option(
-        help: "Where the other instances reach this one, such as http://10.0.0.7:8090. (default: the host and the port)"
+        help:
+            "The URL at which other instances reach this one, such as http://10.0.0.7:8090. (default: the host and the port)"
     )
     var advertise: String?
 
-    @Option(help: "A file with a line for each user: the name, a blank, the token. (default: everybody may take locks)")
+    @Option(help: "A file with one line per user: a name, a space and a bearer token. (default: no authentication)")
     var tokens: String?
 
     func validate() throws {
         guard !["0.0.0.0", "::"].contains(host) || advertise != nil else {
-            throw ValidationError("--host \(host): name with --advertise where the other instances reach this one")
+            throw ValidationError(
+                "--host \(host): use --advertise to specify the URL at which other instances reach this one")
         }
     }
 
@@ -97,10 +99,12 @@ struct ServeCommand: AsyncParsableCommand, Sendable {
         for line in try String(contentsOfFile: file, encoding: .utf8).split(whereSeparator: \.isNewline) {
             let words = line.split(separator: " ")
             guard words.count == 2, users.updateValue(String(words[0]), forKey: String(words[1])) == nil else {
-                throw ValidationError("\(file): each line has a name and a token of its own")
+                throw ValidationError("\(file): each line must contain a name and a unique token")
             }
         }
-        guard !users.isEmpty else { throw ValidationError("\(file) names nobody") }
+        guard !users.isEmpty else {
+            throw ValidationError("\(file) lists no users; add a line with a name and a token")
+        }
         return users
     }
 }

@@ -1,40 +1,40 @@
 import ArgumentParser
 import Logging
-import Stage
+import ExampleSupport
 import Synchronization
 
 /// Runs clients while instances are restarted and killed, and checks that no lock ever has two holders.
 struct LoadCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "load",
-        abstract: "Have clients take locks while instances are restarted and killed, and count double holders.",
+        abstract: "Run clients that acquire locks while instances are restarted and killed, and count double holders.",
         discussion: "Exit status: 0 if no lock had two holders; otherwise 1."
     )
 
-    @Option(help: "ZooKeeper servers of your own, such as localhost:2181. (default: one that is thrown away)")
+    @Option(help: "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)")
     var servers: String?
 
-    @Option(help: "How many clients there are.")
+    @Option(help: "The number of clients.")
     var clients = 50
 
-    @Option(help: "How many instances there are. They are restarted in turn, alternately by SIGTERM and SIGKILL.")
+    @Option(help: "The number of instances. They are restarted in turn, alternately by SIGTERM and SIGKILL.")
     var instances = 3
 
-    @Option(help: "How long the clients go on, in seconds.")
+    @Option(help: "How long the clients run, in seconds.")
     var seconds = 20.0
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard (1...1000).contains(clients) else {
-            throw ValidationError("--clients \(clients): name between 1 and 1000")
+            throw ValidationError("--clients \(clients): must be between 1 and 1000")
         }
         guard (2...32).contains(instances) else {
-            throw ValidationError("--instances \(instances): name between 2 and 32")
+            throw ValidationError("--instances \(instances): must be between 2 and 32")
         }
         guard (1...3600).contains(seconds) else {
-            throw ValidationError("--seconds \(seconds): name between 1 and 3600")
+            throw ValidationError("--seconds \(seconds): must be between 1 and 3600")
         }
     }
 
@@ -43,22 +43,25 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
             Report(isJSON: json), servers, clients, instances, seconds
         )
         let verdict = try await untilInterrupted {
-            try await Place.with(servers: servers) { place in
-                // With ports of their own, as those that begin anew are to have the same addresses.
-                try await Settings.run(instances, from: 18_090, at: place, logLevel: .error) { crew, addresses in
-                    let judge = Judge()
+            try await Place.with(servers: servers) { environment in
+                // Use fixed ports so that restarted instances keep their addresses.
+                try await Settings.run(instances, from: 18_090, at: environment, logLevel: .error) {
+                    processes, addresses in
+                    let checker = Judge()
                     let end = ContinuousClock.now + .seconds(seconds)
                     await withTaskGroup(of: Void.self) { group in
                         for number in 1...clients {
                             group.addTask {
-                                await Client(number: number, addresses: addresses, judge: judge).work(until: end)
+                                await Client(number: number, addresses: addresses, judge: checker).work(until: end)
                             }
                         }
                         // Even a short run gets one restart of each kind.
-                        let interval = min(place.sessionTimeout * 2, .seconds(max(2, seconds / 3)))
-                        group.addTask { await disturb(crew, every: interval, until: end, judge, report) }
+                        let interval = min(environment.sessionTimeout * 2, .seconds(max(2, seconds / 3)))
+                        group.addTask {
+                            await restartInstances(processes, every: interval, until: end, checker, report)
+                        }
                     }
-                    return judge.verdict
+                    return checker.verdict
                 }
             }
         }
@@ -67,19 +70,20 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
     }
 
     /// Restarts one instance after the other until `end`, alternating graceful shutdowns with kills.
-    private func disturb(
-        _ crew: Crew, every interval: Duration, until end: ContinuousClock.Instant, _ judge: Judge, _ report: Report
+    private func restartInstances(
+        _ processes: Crew, every interval: Duration, until end: ContinuousClock.Instant, _ checker: Judge,
+        _ report: Report
     ) async {
         for round in 0... {
             guard ContinuousClock.now + interval < end, (try? await Task.sleep(for: interval)) != nil else { return }
-            let victim = round % crew.count
+            let victim = round % processes.count
             // With an even number of instances, the order changes after each pass so that every instance gets both.
-            if (round + (crew.count.isMultiple(of: 2) ? round / crew.count : 0)).isMultiple(of: 2) {
-                report.tell(Restarted(instance: victim + 1, grants: judge.verdict.grants))
-                crew.terminateAndRestart(victim)
+            if (round + (processes.count.isMultiple(of: 2) ? round / processes.count : 0)).isMultiple(of: 2) {
+                report.tell(Restarted(instance: victim + 1, grants: checker.verdict.grants))
+                processes.terminateAndRestart(victim)
             } else {
-                report.tell(Killed(instance: victim + 1, grants: judge.verdict.grants))
-                crew.restart(victim)
+                report.tell(Killed(instance: victim + 1, grants: checker.verdict.grants))
+                processes.restart(victim)
             }
         }
     }
@@ -99,7 +103,7 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
     }
 }
 
-/// Knows who holds which lock by what the clients were told.
+/// Tracks the holder of each lock from the responses that clients receive, and counts violations.
 final class Judge: Sendable {
     private struct Holder {
         var client: Int
@@ -125,17 +129,17 @@ final class Judge: Sendable {
         state.withLock { if $0.holders[lock]?.client == client { $0.holders[lock]?.certainUntil = certainUntil } }
     }
 
-    /// - Parameter wasLost: whether the client had to stop, rather than to be done.
+    /// - Parameter wasLost: Whether the client lost the lock before it finished its work.
     func left(_ lock: String, by client: Int, wasLost: Bool) {
         state.withLock { state in
-            // A promise stays in force after a loss, because the client might not have asked again in time.
+            // A promise stays in force after a loss, because the client might not have learned of the loss in time.
             guard !wasLost else { return state.verdict.lost += 1 }
             if state.holders[lock]?.client == client { state.holders[lock] = nil }
         }
     }
 }
 
-/// What came of the grants.
+/// The result of a load test.
 struct Verdict: Report.Event {
     var event = "verdict"
     var grants = 0

@@ -1,45 +1,45 @@
 import ArgumentParser
 import Foundation
 import Logging
-import Stage
+import ExampleSupport
 
 @main
 struct LockService: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "lock-service",
-        abstract: "Locks over HTTP, for programs without a ZooKeeper client.",
+        abstract: "Locks over HTTP, for applications without a ZooKeeper client.",
         discussion: """
-            Without a subcommand it starts instances to play with, until Ctrl-C. `lock-service serve` is one instance, for \
-            servers of your own. `lock-service load` has clients take locks while instances are restarted and killed.
+            Without a subcommand, runs demo instances until Ctrl-C. `lock-service serve` runs one instance against \
+            your own servers. `lock-service load` runs clients while instances are restarted and killed.
             """,
         subcommands: [OpenCommand.self, ServeCommand.self, LoadCommand.self, InstanceCommand.self],
         defaultSubcommand: OpenCommand.self
     )
 }
 
-/// Starts instances to play with.
+/// Starts demo instances.
 struct OpenCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
-        commandName: "open", abstract: "Start instances to play with, until Ctrl-C.")
+        commandName: "open", abstract: "Run demo instances until Ctrl-C.")
 
-    @Option(help: "ZooKeeper servers of your own, such as localhost:2181. (default: one that is thrown away)")
+    @Option(help: "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)")
     var servers: String?
 
-    @Option(help: "How many instances there are.")
+    @Option(help: "The number of instances.")
     var instances = 2
 
-    @Option(help: "The port of the first one; the others have the next ones.")
+    @Option(help: "The port of the first instance. The others use the following ports.")
     var port = 8090
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard (1...32).contains(instances) else {
-            throw ValidationError("--instances \(instances): name between 1 and 32")
+            throw ValidationError("--instances \(instances): must be between 1 and 32")
         }
         guard (0...65535 - instances).contains(port) else {
-            throw ValidationError("--port \(port): name one up to \(65535 - instances)")
+            throw ValidationError("--port \(port): must be between 0 and \(65535 - instances)")
         }
     }
 
@@ -48,7 +48,7 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
         var instances: [String]
         var description: String {
             """
-            Locks at \(instances.joined(separator: " and ")); Ctrl-C ends it. Try:
+            Serving locks at \(instances.joined(separator: " and ")). Press Ctrl-C to stop. Try:
               curl -X POST \(instances[0])/v1/locks/demo/claims -d '{"owner": "me"}'
               curl \(instances[0])/v1/locks/demo
             """
@@ -58,8 +58,8 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
     func run() async throws {
         let (report, servers, instances, port) = (Report(isJSON: json), servers, instances, port)
         try await untilInterrupted {
-            try await Place.with(servers: servers) { place in
-                try await Settings.run(instances, from: port, at: place) { _, addresses in
+            try await Place.with(servers: servers) { environment in
+                try await Settings.run(instances, from: port, at: environment) { _, addresses in
                     report.tell(Opened(instances: addresses))
                     try await untilCancelled()
                 }
@@ -69,18 +69,18 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
 }
 
 extension Settings {
-    /// Starts instances, each a process of its own, and runs `body` once all of them serve.
+    /// Starts each instance in a child process, and runs `body` once all of them are listening.
     static func run<R: Sendable>(
-        _ count: Int, from port: Int, at place: Place, logLevel: Logger.Level = .info,
+        _ count: Int, from port: Int, at environment: Place, logLevel: Logger.Level = .info,
         _ body: @escaping @Sendable (Crew, _ addresses: [String]) async throws -> R
     ) async throws -> R {
         let settings = (0..<count).map { index in
             Settings(
-                servers: place.servers, sessionTimeout: place.sessionTimeout, host: "127.0.0.1",
+                servers: environment.servers, sessionTimeout: environment.sessionTimeout, host: "127.0.0.1",
                 port: port == 0 ? 0 : port + index, logLevel: logLevel)
         }
-        return try await Crew.with("instance", settings) { crew, ports in
-            try await body(crew, try await crew.addresses(by: ports))
+        return try await Crew.with("instance", settings) { processes, ports in
+            try await body(processes, try await processes.addresses(by: ports))
         }
     }
 }

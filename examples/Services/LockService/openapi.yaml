@@ -4,8 +4,8 @@ info:
   version: "1"
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: >
-    A fair lock for programs without a ZooKeeper client. Claim a lock, ask for the claim until it is held, renew it by asking again, and
-    delete it when the work is done. Any instance answers for any claim. An instance that shuts down keeps each lock until it is released or
+    A fair lock for applications without a ZooKeeper client. Create a claim, poll it until it holds the lock, renew it by polling again, and
+    delete it when the work is done. Any instance can serve any claim. An instance that shuts down keeps each lock until it is released or
     its certainFor has passed, and responds to new and waiting claims with 410.
 servers:
   - url: /
@@ -17,10 +17,10 @@ paths:
     parameters: [{$ref: '#/components/parameters/lock'}]
     get:
       operationId: look
-      summary: Who holds the lock, and how many wait.
+      summary: Get the lock's holder and the number of waiters.
       responses:
         '200':
-          description: The lock. Without a holder it is free.
+          description: The state of the lock. It is free if there is no holder.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Lock'}
@@ -31,7 +31,7 @@ paths:
     parameters: [{$ref: '#/components/parameters/lock'}]
     post:
       operationId: claim
-      summary: Enter the queue of the lock.
+      summary: Create a claim, which joins the lock's queue.
       parameters: [{$ref: '#/components/parameters/wait'}]
       requestBody:
         required: true
@@ -40,7 +40,7 @@ paths:
             schema: {$ref: '#/components/schemas/Wish'}
       responses:
         '201':
-          description: The claim, with its secret. It holds the lock already if that was free.
+          description: The claim, with its secret. If the lock was free, the claim already holds it.
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NewClaim'}
@@ -61,11 +61,11 @@ paths:
       - name: Claim-Secret
         in: header
         required: true
-        description: The secret that came with the claim.
+        description: The secret that was returned when the claim was created.
         schema: {type: string, minLength: 1}
     get:
       operationId: renew
-      summary: Renew the claim, and learn how it stands.
+      summary: Renew the claim and get its state.
       parameters: [{$ref: '#/components/parameters/wait'}]
       responses:
         '200':
@@ -82,9 +82,9 @@ paths:
         '503': {$ref: '#/components/responses/Refused'}
     delete:
       operationId: release
-      summary: Give the lock back, or the place in its queue.
+      summary: Release the lock or leave its queue.
       responses:
-        '204': {description: It is given back. Asking again does no harm.}
+        '204': {description: The claim is released. The request is safe to repeat.}
         '400': {$ref: '#/components/responses/Refused'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
@@ -103,11 +103,11 @@ paths:
   /metrics:
     get:
       operationId: metrics
-      summary: Figures for Prometheus.
+      summary: Get metrics in the Prometheus text format.
       security: [{}]
       responses:
         '200':
-          description: The figures.
+          description: The metrics.
           content:
             text/plain: {schema: {type: string}}
 components:
@@ -123,12 +123,12 @@ components:
       name: wait
       in: query
       description: >
-        How many seconds the response may be held back until the place in the queue has changed. A client that disconnects meanwhile is not
+        The maximum number of seconds to wait for the claim's position in the queue to change. A client that disconnects meanwhile is not
         granted the lock, unless it sends another request for the claim before its turn.
       schema: {type: number, minimum: 0, maximum: 60}
   responses:
     Refused:
-      description: What is wrong, and what to do.
+      description: An error message that describes the problem and how to fix it.
       content:
         application/json:
           schema:
@@ -154,27 +154,27 @@ components:
       type: object
       description: Field names are accepted in any letter case.
       properties:
-        owner: {type: [string, 'null'], maxLength: 200, description: Who others see in the queue.}
+        owner: {type: [string, 'null'], maxLength: 200, description: The name that other clients see in the queue.}
         lifetime:
           type: [number, 'null']
           minimum: 1
           maximum: 300
           default: 10
-          description: How many seconds the claim lives without being renewed.
+          description: The number of seconds for which the claim lasts without a renewal.
     Claim:
       type: object
       required: [claim, state, renewWithin]
       properties:
         claim: {type: string}
         state: {type: string, enum: [waiting, held]}
-        ahead: {type: integer, description: 'How many are ahead, as far as is known.'}
-        token: {type: integer, description: By which what the lock protects refuses a former holder.}
+        ahead: {type: integer, description: 'The number of contenders ahead in the queue, if known.'}
+        token: {type: integer, description: The fencing token that lets the protected resource reject a stale holder.}
         renewWithin: {type: number, description: Seconds until the claim ends unless it is renewed.}
         certainFor:
           type: number
           description: >
             Seconds for which the lock is certainly held, counted from when the request was sent, even if the service shuts down or crashes.
-            Stop the work before they have passed.
+            Stop the work before this time has passed.
         shuttingDown:
           type: boolean
           description: Present if the claim's instance is shutting down. Renewals no longer extend certainFor, and the claim ends after it.

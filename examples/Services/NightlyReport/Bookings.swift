@@ -1,6 +1,6 @@
 import GRDB
 
-/// The data that is reported on, and a log of who has asked for it.
+/// The data that the report summarizes, and a log of the queries that each instance ran.
 struct Bookings: Sendable {
     let database: DatabasePool
 

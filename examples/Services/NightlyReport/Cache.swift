@@ -1,18 +1,18 @@
 import Foundation
 import GRDB
-import Stage
+import ExampleSupport
 import Synchronization
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A value that is valid for a second and takes a third of one to compute, with many who want it.
+/// A heavily read value that is valid for one second and takes 0.3 s to compute.
 final class Cache: Sendable {
     private let result: RunOnce
     private let database: DatabasePool
     private let instance: Int
     private let usesLock: Bool
     private let servesStale: Bool
-    /// The last value that this instance has had, for those who take a stale one, and whether it is being renewed.
+    /// The last value that this instance saw, which can be served stale, and whether a refresh is in progress.
     private let last = Mutex<(text: String?, isRenewing: Bool)>((nil, false))
 
     static let timeToLive = Duration.seconds(1)
@@ -29,7 +29,7 @@ final class Cache: Sendable {
         self.servesStale = servesStale
     }
 
-    /// Lets readers ask, again and again, and tells how they were served.
+    /// Runs readers that request the value in a loop, and sends their statistics to the parent process.
     func serve(readers: Int, for duration: Duration) async throws {
         let end = ContinuousClock.now + duration
         let (answers, slowest) = try await withThrowingTaskGroup(of: (Int, Duration).self) { group in
@@ -74,7 +74,7 @@ final class Cache: Sendable {
         return stale
     }
 
-    /// The value of whoever computes it, here or elsewhere.
+    /// Returns the current value, which this or another instance computes if necessary.
     private func renewed() async throws -> String {
         let bytes = try await result.value(timeout: .seconds(30)) { _ in Array(try await self.compute().utf8) }
         let text = String(decoding: bytes, as: UTF8.self)
@@ -82,7 +82,7 @@ final class Cache: Sendable {
         return text
     }
 
-    /// The usual way: whoever finds that the value is too old computes it anew.
+    /// The naive approach, in which every reader that finds the value expired recomputes it.
     private func valueWithoutLock() async throws -> String {
         let now = Date().timeIntervalSince1970
         let cached = try await database.read {

@@ -1,67 +1,68 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 
-/// Lets very many ask for a cached value, and counts how often it was computed.
+/// Runs many readers against a cached value, and counts how often it is computed.
 struct CacheCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
-        commandName: "cache", abstract: "Many want a cached value that expires every second; one computes it anew.")
+        commandName: "cache",
+        abstract: "Many readers request a value that expires every second; only one recomputes it.")
 
     @OptionGroup var place: PlaceOptions
 
-    @Option(help: "How many instances there are.")
+    @Option(help: "The number of instances.")
     var instances = 4
 
-    @Option(help: "How many readers each instance has.")
+    @Option(help: "The number of readers per instance.")
     var readers = 50
 
-    @Option(help: "How long they ask, in seconds.")
+    @Option(help: "How long the readers run, in seconds.")
     var seconds = 5.0
 
     @Flag(help: "Serve the old value while a new one is computed.")
     var stale = false
 
-    @Flag(help: "Let whoever finds the value too old compute it, to see what the lock is for.")
+    @Flag(help: "Let every reader recompute an expired value, to show why the lock is needed.")
     var withoutLock = false
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard (1...32).contains(instances) else {
-            throw ValidationError("--instances \(instances): name between 1 and 32")
+            throw ValidationError("--instances \(instances): must be between 1 and 32")
         }
         guard (1...1000).contains(readers) else {
-            throw ValidationError("--readers \(readers): name between 1 and 1000")
+            throw ValidationError("--readers \(readers): must be between 1 and 1000")
         }
         guard (0.1...3600).contains(seconds) else {
-            throw ValidationError("--seconds \(seconds): name between 0.1 and 3600")
+            throw ValidationError("--seconds \(seconds): must be between 0.1 and 3600")
         }
     }
 
     func run() async throws {
-        let (place, instances, usesLock) = (place, instances, !withoutLock)
+        let (options, instances, usesLock) = (place, instances, !withoutLock)
         let job = InstanceAssignment.Job.cache(readers: readers, seconds: seconds, servesStale: stale)
         let verdict = try await untilInterrupted {
-            try await place.with { place in
-                let database = try place.openDatabase()
+            try await options.with { environment in
+                let database = try environment.openDatabase()
                 try await Bookings.prepare(database)
                 let assignments = (1...instances).map {
-                    InstanceAssignment(place: place, number: $0, usesLock: usesLock, job: job)
+                    InstanceAssignment(place: environment, number: $0, usesLock: usesLock, job: job)
                 }
-                var verdict = try await Crew.with("instance", assignments) { crew, messages in
-                    await served(messages, by: crew.count)
+                var verdict = try await Crew.with("instance", assignments) { processes, messages in
+                    await served(messages, by: processes.count)
                 }
                 verdict.computed = try await Bookings(database: database).count(onlyOver: false)
                 return verdict
             }
         }
-        Stage.Report(isJSON: json).tell(verdict)
+        ExampleSupport.Report(isJSON: json).tell(verdict)
     }
 
     private func served(_ messages: AsyncStream<Crew.Report<Message>>, by count: Int) async -> Verdict {
         var (verdict, done) = (Verdict(), 0)
-        for await told in messages {
-            guard case .served(let answers, let slowest) = told.message else { continue }
+        for await output in messages {
+            guard case .served(let answers, let slowest) = output.message else { continue }
             verdict.answers += answers
             verdict.slowest = max(verdict.slowest, (slowest * 1000).rounded() / 1000)
             done += 1
@@ -70,13 +71,13 @@ struct CacheCommand: AsyncParsableCommand, Sendable {
         return verdict
     }
 
-    private struct Verdict: Stage.Report.Event {
+    private struct Verdict: ExampleSupport.Report.Event {
         var event = "verdict"
         var answers = 0
         var computed = 0
         var slowest = 0.0
         var description: String {
-            "\(answers) answers, for which the value was computed \(computed) times; the slowest took \(slowest) s"
+            "\(answers) reads, the slowest in \(slowest) s; the value was computed \(computed) times"
         }
     }
 }

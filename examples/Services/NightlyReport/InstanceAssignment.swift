@@ -1,27 +1,27 @@
-import Stage
+import ExampleSupport
 
-/// What one instance has to know.
+/// The configuration of one instance.
 struct InstanceAssignment: Assignment {
     enum Job: Codable, Sendable {
-        /// Have the report at that moment, in seconds since 1970.
+        /// Obtain the report at the given time, in seconds since 1970.
         case report(due: Double)
-        /// Have so many readers ask for the cached value, for so many seconds.
+        /// Run the given number of readers against the cache for the given time.
         case cache(readers: Int, seconds: Double, servesStale: Bool)
     }
 
     var place: Place
-    /// The number of the instance, from 1 on.
+    /// The instance number, starting at 1.
     var number: Int
     var usesLock: Bool
     var job: Job
 }
 
-/// What an instance tells the one that started it.
+/// A message from an instance to its parent process.
 enum Message: Codable, Sendable {
-    /// It computes, rather than to wait for somebody else.
+    /// The instance has started to compute the report itself.
     case begins
-    /// It has the result.
+    /// The instance has obtained the report.
     case has(String)
-    /// What its readers saw.
+    /// The number of reads, and the duration of the slowest one in seconds.
     case served(answers: Int, slowest: Double)
 }

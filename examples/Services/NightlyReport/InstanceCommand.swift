@@ -1,8 +1,8 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 import ZooKeeper
 
-/// One instance, as a process of its own.
+/// Runs one instance in a child process.
 struct InstanceCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(commandName: "instance", shouldDisplay: false)
 

@@ -1,10 +1,11 @@
 import GRDB
-import Stage
+import ExampleSupport
 import ZooKeeperLocks
 
-/// A service that keeps amounts, in a database of its own. Each entry has the key of what caused it, and counts once.
+/// A service that stores balances in its own database. Each entry carries the key of the order that caused it and is
+/// applied only once.
 struct Book: Sendable {
-    /// A later holder of the lock has been here.
+    /// The token is stale, because a later holder of the lock has already accessed the row.
     struct Refused: Error {}
 
     let database: DatabasePool
@@ -24,9 +25,10 @@ struct Book: Sendable {
         }
     }
 
-    /// Whether there is enough, or what is asked for was taken already. From here on, everybody with an earlier token is refused.
+    /// Returns whether the balance covers `amount` or the entry for `key` already exists. After this call, earlier
+    /// tokens are rejected.
     ///
-    /// - Throws: ``Refused`` if somebody with a later token was here.
+    /// - Throws: ``StaleToken`` if the row has already seen a later token.
     func covers(_ key: String, _ name: Int, _ amount: Int, token: FencingToken?) async throws -> Bool {
         try await fenced(name, token) { database in
             try Bool.fetchOne(
@@ -37,9 +39,9 @@ struct Book: Sendable {
         }
     }
 
-    /// Enters a change, unless it is there.
+    /// Applies a change, unless it has already been applied.
     ///
-    /// - Throws: ``Refused`` if somebody with a later token was here.
+    /// - Throws: ``StaleToken`` if the row has already seen a later token.
     func enter(_ key: String, _ name: Int, _ change: Int, token: FencingToken?) async throws {
         try await fenced(name, token) { database in
             try database.execute(
@@ -51,7 +53,7 @@ struct Book: Sendable {
         }
     }
 
-    /// Takes a change back, if it is there.
+    /// Reverts a change, if it was applied.
     func takeBack(_ key: String, _ name: Int, token: FencingToken?) async throws {
         try await fenced(name, token) { database in
             try database.execute(
@@ -81,7 +83,7 @@ struct Book: Sendable {
     }
 }
 
-/// The service that keeps the orders: what became of each. The first decision stands.
+/// The service that stores the outcome of each order. The first recorded outcome is final.
 struct Orders: Sendable {
     enum Outcome: String, Sendable { case paid, declined }
 
@@ -97,9 +99,9 @@ struct Orders: Sendable {
         }
     }
 
-    /// What became of the order; `nil` if nobody has decided. From here on, everybody with an earlier token is refused.
+    /// Returns the order's outcome, or `nil` if it is undecided. After this call, earlier tokens are rejected.
     ///
-    /// - Throws: ``Book/Refused`` if somebody with a later token was here.
+    /// - Throws: ``Ledger/StaleToken`` if the order has already seen a later token.
     func outcome(of key: String, token: FencingToken?) async throws -> Outcome? {
         try await database.write { database in
             try database.execute(sql: "INSERT OR IGNORE INTO outcome (key) VALUES (?)", arguments: [key])
@@ -109,9 +111,9 @@ struct Orders: Sendable {
         }
     }
 
-    /// Decides, unless somebody has.
+    /// Records the outcome, unless the order already has one.
     ///
-    /// - Throws: ``Book/Refused``, as above.
+    /// - Throws: ``Ledger/StaleToken`` if the order has already seen a later token.
     func set(_ key: String, _ outcome: Outcome, token: FencingToken?) async throws {
         try await database.write { database in
             try update(key, "outcome = coalesce(outcome, ?)", outcome.rawValue, token, database)

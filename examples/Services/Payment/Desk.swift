@@ -1,7 +1,7 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Carries out payments and transfers. A message may come again, at any instance and at any time.
+/// Processes payments and transfers. A message may be redelivered to any instance at any time.
 struct Desk: Sendable {
     var client: ZooKeeperClient
     var services: Services
@@ -20,7 +20,8 @@ struct Desk: Sendable {
         }
     }
 
-    /// Takes the locks of all that the message touches at once, so that nobody waits in a circle.
+    /// Runs `body` with the locks of everything that the message affects. They are acquired atomically to avoid
+    /// deadlock.
     private func locked(_ names: [String], _ body: (FencingToken?) async throws -> Void) async throws {
         guard usesLocks else { return try await body(nil) }
         let locks = try client.multiLock(names.map { "/payment/\($0)" })
@@ -28,7 +29,7 @@ struct Desk: Sendable {
             do {
                 return try await locks.withLocks { lease in try await body(lease.fencingToken) }
             } catch LockError.lost, is Book.Refused {
-                // Somebody else may have gone on meanwhile; whatever was entered is entered once.
+                // Another instance may have continued this order. Retrying is safe because every step is idempotent.
                 continue
             } catch {
                 throw error
@@ -38,11 +39,11 @@ struct Desk: Sendable {
 
     private func pay(_ key: String, _ account: Int, _ article: Int, _ token: FencingToken?) async throws {
         guard try await services.orders.outcome(of: key, token: token) == nil else { return }
-        // Another instance may have been killed halfway through, so each step counts once.
+        // Another instance may have been killed halfway through this order, so every step must be idempotent.
         let hasMoney = try await services.accounts.covers(key, account, Order.price, token: token)
-        let hasPiece = try await services.stock.covers(key, article, 1, token: token)
-        if hasMoney, hasPiece {
-            // Stands for whoever has to agree to a payment, and takes a moment.
+        let hasStock = try await services.stock.covers(key, article, 1, token: token)
+        if hasMoney, hasStock {
+            // Simulate the delay of an external payment authorization.
             try await Task.sleep(for: .milliseconds(100))
             try await services.accounts.enter(key, account, -Order.price, token: token)
             try await services.stock.enter(key, article, -1, token: token)

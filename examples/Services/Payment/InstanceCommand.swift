@@ -1,17 +1,17 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 import Synchronization
 import ZooKeeper
 
-/// One instance, as a process of its own: handles every message, in an order of its own.
+/// Runs one instance in a child process. It handles every message, in random order.
 struct InstanceCommand: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(commandName: "instance", shouldDisplay: false)
 
     @Argument(transform: InstanceAssignment.init(argument:))
     var assignment: InstanceAssignment
 
-    /// How many messages it handles at a time.
-    private static let width = 16
+    /// The number of messages handled concurrently.
+    private static let concurrency = 16
 
     func run() async throws {
         endWithParent()
@@ -19,8 +19,8 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
         try await untilInterrupted {
             let services = try Services(assignment.place)
             try await ZooKeeperClient.with(assignment.place.configuration("payment")) { client in
-                let desk = Desk(client: client, services: services, usesLocks: assignment.usesLocks)
-                let slowest = try await handle(Order.all(payments: assignment.payments).shuffled(), at: desk)
+                let processor = Desk(client: client, services: services, usesLocks: assignment.usesLocks)
+                let slowest = try await handle(Order.all(payments: assignment.payments).shuffled(), at: processor)
                 try tellParent(Message.over(slowestTransfer: slowest / .seconds(1)))
             }
             try await untilCancelled()
@@ -28,17 +28,17 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     }
 
     /// Returns how long the slowest transfer took.
-    private func handle(_ orders: [Order], at desk: Desk) async throws -> Duration {
-        let pile = Pile(orders)
+    private func handle(_ orders: [Order], at processor: Desk) async throws -> Duration {
+        let queue = OrderQueue(orders)
         return try await withThrowingTaskGroup(of: Duration.self) { group in
-            for _ in 0..<Self.width {
+            for _ in 0..<Self.concurrency {
                 group.addTask {
                     var slowest = Duration.zero
-                    while let order = pile.next() {
+                    while let order = queue.next() {
                         let start = ContinuousClock.now
-                        try await desk.handle(order)
+                        try await processor.handle(order)
                         if case .transfer = order { slowest = max(slowest, .now - start) }
-                        let handled = pile.handled()
+                        let handled = queue.handled()
                         if handled % 10 == 0 { try tellParent(Message.handled(handled)) }
                     }
                     return slowest
@@ -49,15 +49,15 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     }
 }
 
-/// The messages that are left.
-private final class Pile: Sendable {
+/// The messages that have not been handled yet.
+private final class OrderQueue: Sendable {
     private let state: Mutex<(rest: ArraySlice<Order>, handled: Int)>
 
     init(_ orders: [Order]) { state = Mutex((orders[...], 0)) }
 
     func next() -> Order? { state.withLock { $0.rest.popFirst() } }
 
-    /// Returns how many are handled.
+    /// Counts one more message as handled, and returns the total.
     func handled() -> Int {
         state.withLock { state in
             state.handled += 1

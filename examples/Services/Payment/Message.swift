@@ -1,22 +1,22 @@
-import Stage
+import ExampleSupport
 
-/// What one instance has to know.
+/// The configuration of one instance.
 struct InstanceAssignment: Assignment {
     var place: Place
-    /// The number of the instance, from 1 on.
+    /// The instance number, starting at 1.
     var number: Int
     var payments: Int
     var usesLocks: Bool
 }
 
-/// What an instance tells the one that started it.
+/// A message from an instance to its parent process.
 enum Message: Codable, Sendable {
     case handled(Int)
-    /// All messages are handled.
+    /// The instance has handled all messages.
     case over(slowestTransfer: Double)
 }
 
-/// A message that asks for money to move. Its key is the same however often it comes.
+/// A request to move money. Every delivery of the same order has the same key.
 enum Order: Sendable {
     case payment(key: String, account: Int, article: Int)
     case transfer(key: String, from: Int, to: Int)
@@ -24,10 +24,12 @@ enum Order: Sendable {
     static let accounts = 8
     static let articles = 3
     static let price = 100
-    /// What each account begins with, and each article: less than is asked for.
+    /// The opening balance of each account and the opening stock of each article. Both are too small for all orders to
+    /// succeed.
     static let opening = (cents: 2000, pieces: 50)
 
-    /// The same messages for every instance: as many transfers as payments, always two between the same accounts in opposite directions.
+    /// Returns the messages that every instance receives: equal numbers of payments and transfers. Transfers come in
+    /// pairs between the same two accounts, in opposite directions.
     static func all(payments: Int) -> [Order] {
         (0..<payments).flatMap { number -> [Order] in
             let (one, other) = (number / 2 % accounts, (number / 2 + 1) % accounts)

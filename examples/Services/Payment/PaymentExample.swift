@@ -1,13 +1,13 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 
 @main
 struct PaymentExample: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "payment",
-        abstract: "A payment touches an order, the stock and an account, in three services, and takes effect once.",
+        abstract: "Processes payments across three services (orders, stock and accounts), each exactly once.",
         discussion: """
-            Every message reaches every instance, in an order of its own, and one instance is killed in the middle.
+            Every instance receives every message, in random order, and one instance is killed partway through.
 
             Exit status: 0 if the books of the three services agree; otherwise 1.
             """,
@@ -16,40 +16,40 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
 
     @OptionGroup var place: PlaceOptions
 
-    @Option(help: "How many payments there are, and as many transfers.")
+    @Option(help: "The number of payments. There are as many transfers.")
     var payments = 200
 
-    @Option(help: "How many instances there are.")
+    @Option(help: "The number of instances.")
     var instances = 3
 
-    @Flag(help: "Pay without the locks, to see what they are for.")
+    @Flag(help: "Pay without the locks, to show why they are needed.")
     var withoutLocks = false
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard (1...100_000).contains(payments) else {
-            throw ValidationError("--payments \(payments): name between 1 and 100000")
+            throw ValidationError("--payments \(payments): must be between 1 and 100000")
         }
         guard (2...32).contains(instances) else {
-            throw ValidationError("--instances \(instances): name between 2 and 32")
+            throw ValidationError("--instances \(instances): must be between 2 and 32")
         }
     }
 
     func run() async throws {
-        let (place, payments, instances, usesLocks) = (place, payments, instances, !withoutLocks)
+        let (options, payments, instances, usesLocks) = (place, payments, instances, !withoutLocks)
         let report = Report(isJSON: json)
         let verdict = try await untilInterrupted {
-            try await place.with { place in
-                let services = try Services(place)
+            try await options.with { environment in
+                let services = try Services(environment)
                 try await services.prepare()
                 let assignments = (1...instances).map {
-                    InstanceAssignment(place: place, number: $0, payments: payments, usesLocks: usesLocks)
+                    InstanceAssignment(place: environment, number: $0, payments: payments, usesLocks: usesLocks)
                 }
                 let start = ContinuousClock.now
-                let slowest = try await Crew.with("instance", assignments) { crew, messages in
-                    await follow(messages, crew, report)
+                let slowest = try await Crew.with("instance", assignments) { processes, messages in
+                    await follow(messages, processes, report)
                 }
                 return try await services.verdict(
                     payments: payments, slowestTransfer: slowest, seconds: (ContinuousClock.now - start) / .seconds(1))
@@ -59,24 +59,27 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
         if !verdict.isGood { throw ExitCode(1) }
     }
 
-    /// Kills the second instance in the middle of its messages, and returns when the others are through with theirs.
-    private func follow(_ messages: AsyncStream<Crew.Report<Message>>, _ crew: Crew, _ report: Report) async -> Double {
-        var (over, slowest, isKilled) = (0, 0.0, false)
-        for await told in messages {
-            let index = told.number
-            switch told.message {
+    /// Kills the second instance partway through its messages, waits for the others to finish, and returns the duration
+    /// of their slowest transfer in seconds.
+    private func follow(_ messages: AsyncStream<Crew.Report<Message>>, _ processes: Crew, _ report: Report) async
+        -> Double
+    {
+        var (finished, slowest, isKilled) = (0, 0.0, false)
+        for await output in messages {
+            let index = output.number
+            switch output.message {
             case .handled(let count):
                 report.showProgress("instance \(index + 1) has handled \(count) messages")
                 guard index == 1, count >= payments / 2, !isKilled else { break }
                 isKilled = true
-                crew.kill(1)
+                processes.kill(1)
                 report.tell(Killed(instance: 2, handled: count))
             case .over(let slowestTransfer) where index != 1:
-                over += 1
+                finished += 1
                 slowest = max(slowest, slowestTransfer)
             case .over: break
             }
-            if over == crew.count - 1 { break }
+            if finished == processes.count - 1 { break }
         }
         return slowest
     }

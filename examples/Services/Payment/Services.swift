@@ -1,17 +1,17 @@
 import GRDB
-import Stage
+import ExampleSupport
 
-/// Three services, each with a database of its own: no transaction reaches over two of them.
+/// Three services with separate databases, so no transaction can span two of them.
 struct Services: Sendable {
     let orders: Orders
     let stock: Book
     let accounts: Book
 
-    init(_ place: Place) throws {
+    init(_ environment: Place) throws {
         func open(_ name: String) throws -> DatabasePool {
-            var place = place
-            place.database += "-" + name
-            return try place.openDatabase()
+            var environment = environment
+            environment.database += "-" + name
+            return try environment.openDatabase()
         }
         orders = Orders(database: try open("orders"))
         stock = Book(database: try open("stock"))
@@ -36,18 +36,18 @@ struct Services: Sendable {
     }
 }
 
-/// Whether the books agree.
+/// The result of reconciling the three services' records.
 struct Verdict: Report.Event {
     var event = "verdict"
     var paid: Int
     var declined: Int
-    /// Payments that nobody has decided on.
+    /// The number of payments without an outcome.
     var undecided: Int
-    /// Pieces that have left the stock without a payment; less than 0 for payments without a piece.
+    /// The number of items that left the stock without a payment. It is negative if there are payments without an item.
     var missingPieces: Int
-    /// The same for money.
+    /// The cents that left the accounts without a payment. It is negative if there are payments without a debit.
     var missingCents: Int
-    /// Accounts and articles of which more was taken than there was.
+    /// The number of accounts and articles with a negative balance.
     var belowZero: Int
     var slowestTransfer: Double
     var seconds: Double
@@ -57,7 +57,7 @@ struct Verdict: Report.Event {
     var description: String {
         """
         \(paid) paid and \(declined) declined in \(seconds) s; the slowest transfer took \(slowestTransfer) s
-        \(isGood ? "the books agree" : "the books do not agree"): \(missingCents) cents and \(missingPieces) pieces are missing, \
+        \(isGood ? "the books agree" : "the books do not agree"): \(missingCents) cents and \(missingPieces) items are missing, \
         \(belowZero) amounts are below zero, \(undecided) payments are undecided
         """
     }

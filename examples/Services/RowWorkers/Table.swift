@@ -1,9 +1,10 @@
 import Foundation
 import GRDB
-import Stage
+import ExampleSupport
 import ZooKeeperLocks
 
-/// The table with the rows to do. Each has the tag of who has it, and refuses a worker that had it before.
+/// The table of rows to process. Each row stores its current worker and fencing token, and rejects writes from earlier
+/// workers.
 struct Table: Sendable {
     let database: DatabasePool
 
@@ -30,10 +31,10 @@ struct Table: Sendable {
         }
     }
 
-    /// Writes the worker's tag into those of the rows that are still to do.
+    /// Assigns the given rows to the worker, skipping those that are done or have a later token.
     ///
-    /// - Parameter tokens: The token of each row; without one, whoever writes last has it.
-    /// - Returns: The rows that the worker may do.
+    /// - Parameter rows: The token of each row. Without tokens, the last writer wins.
+    /// - Returns: The rows that the worker may process.
     func tag(_ rows: [Int: FencingToken?], worker: Int) async throws -> [Int] {
         try await database.write { database in
             try rows.keys.sorted().filter { row in
@@ -47,7 +48,7 @@ struct Table: Sendable {
         }
     }
 
-    /// Stores the result of a row, unless somebody with a later token has it.
+    /// Stores a row's result, unless a worker with a later token has taken over the row.
     func finish(_ row: Int, worker: Int, token: FencingToken?) async throws {
         try await database.write { database in
             try database.execute(
@@ -79,7 +80,7 @@ struct Table: Sendable {
     }
 }
 
-/// What came of the rows.
+/// The result of a run.
 struct Verdict: Report.Event {
     struct Share: Codable, Sendable {
         var worker: Int
@@ -89,7 +90,7 @@ struct Verdict: Report.Event {
     var event = "verdict"
     var rows: Int
     var byWorker: [Share]
-    /// Rows that were done more than once.
+    /// The number of rows that were processed more than once.
     var doneTwice: Int
     var refused: Int
     var seconds: Double
@@ -97,7 +98,7 @@ struct Verdict: Report.Event {
     var isGood: Bool { doneTwice == 0 && byWorker.map(\.rows).reduce(0, +) == rows }
 
     var description: String {
-        byWorker.map { "worker \($0.worker) did \($0.rows) rows\n" }.joined()
-            + "\(rows) rows in \(seconds) s, \(doneTwice) of them more than once; \(refused) late results were refused by their token"
+        byWorker.map { "worker \($0.worker) processed \($0.rows) rows\n" }.joined()
+            + "\(rows) rows in \(seconds) s, \(doneTwice) of them more than once; \(refused) late results were rejected by fencing"
     }
 }

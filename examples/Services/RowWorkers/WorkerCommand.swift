@@ -1,17 +1,17 @@
 import ArgumentParser
-import Stage
+import ExampleSupport
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What one worker has to know.
+/// The configuration of one worker.
 struct WorkerAssignment: Assignment {
     var place: Place
-    /// The number of the worker, from 1 on.
+    /// The worker number, starting at 1.
     var number: Int
     var usesClaims: Bool
 }
 
-/// A worker, as a process of its own: does rows until it is ended.
+/// Runs a worker in a child process. It processes rows until it is terminated.
 struct WorkerCommand: AsyncParsableCommand, Sendable {
     static let name = "worker"
     static let configuration = CommandConfiguration(commandName: name, shouldDisplay: false)
@@ -42,10 +42,10 @@ private struct Worker {
     var assignment: WorkerAssignment
     var table: Table
     var claims: BatchClaim
-    /// How many rows it takes at a time: what it manages in half a second.
+    /// The batch size, which is adjusted to about half a second of work.
     var batch = 10
 
-    /// How long it takes for a row.
+    /// The time it takes to process one row.
     private var pace: Duration { .milliseconds(2 * assignment.number) }
 
     mutating func work() async throws {
@@ -54,7 +54,7 @@ private struct Worker {
             let rows = try await table.unfinished(limit: 2000)
             let done = try await take(rows)
             if done == 0 {
-                // The others have the rest. Theirs come back if they do not finish them.
+                // Other workers have claimed the remaining rows. Those become available again if they are not finished.
                 try await Task.sleep(for: .milliseconds(100))
             } else {
                 let seconds = (ContinuousClock.now - start) / .seconds(1)
@@ -73,7 +73,7 @@ private struct Worker {
                 return try await run(Dictionary(uniqueKeysWithValues: tokens)) { row in await batch.release("\(row)") }
             }
         } catch LockError.lost {
-            // It was away for too long. Somebody else has the rows, or will.
+            // The claims expired, for example during a pause. Their rows have been or will be claimed again.
             return 0
         } catch {
             throw error

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// A kind of fault. Each kind goes on at most once at a time, beside those of the other groups.
+/// A kind of fault. Faults in the same group run one at a time, and faults in different groups can overlap.
 enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     case killLeader = "kill-leader"
     case killFollower = "kill-follower"
@@ -26,7 +26,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     case shutDownWorker = "shut-down-worker"
     case cancelWorker = "cancel-worker"
 
-    /// What a fault happens to.
+    /// What a fault affects.
     enum Group: CaseIterable {
         case servers, connections, workers, shutdowns
     }
@@ -42,29 +42,29 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         }
     }
 
-    /// Whether it goes on for a while, rather than happen at once.
+    /// Whether the fault has a duration, as opposed to being a single event.
     var lasts: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) && group != .shutdowns }
 
     var text: String {
         switch self {
-        case .killLeader: "the leader is killed, and comes back"
-        case .killFollower: "a follower is killed, and comes back"
-        case .killTwo: "two of three servers are killed, and come back"
-        case .freezeLeader: "the leader stands still, and accepts connections"
-        case .freezeFollower: "a follower stands still, and accepts connections"
-        case .freezeTwo: "two of three servers stand still, and accept connections"
-        case .cutOffLeader: "the leader is cut off from the other servers, and goes on answering"
-        case .cutOffFollower: "a follower is cut off from the other servers, and goes on answering"
-        case .deafFollower: "a follower hears nothing of the leader, which hears it"
-        case .latePeers: "what the leader sends to a follower is late"
-        case .rollingRestart: "one server after the other is restarted"
+        case .killLeader: "the leader is killed and later restarted"
+        case .killFollower: "a follower is killed and later restarted"
+        case .killTwo: "two of three servers are killed and later restarted"
+        case .freezeLeader: "the leader is frozen but still accepts connections"
+        case .freezeFollower: "a follower is frozen but still accepts connections"
+        case .freezeTwo: "two of three servers are frozen but still accept connections"
+        case .cutOffLeader: "the leader is partitioned from the other servers but keeps serving clients"
+        case .cutOffFollower: "a follower is partitioned from the other servers but keeps serving clients"
+        case .deafFollower: "traffic from the leader to a follower is blocked"
+        case .latePeers: "traffic from the leader to a follower is delayed"
+        case .rollingRestart: "the servers are restarted one at a time"
         case .closeConnections: "the connections to a server are closed"
-        case .silence: "nothing gets through between clients and a server"
-        case .halfSilence: "nothing gets through from a server to its clients"
-        case .lateness: "what clients and a server send to each other is late"
-        case .refusal: "a server's connections are closed, and new ones refused"
-        case .killWorker: "a worker is killed, and another one begins"
-        case .stopWorker: "a worker stands still"
+        case .silence: "traffic between a server and its clients is blocked"
+        case .halfSilence: "traffic from a server to its clients is blocked"
+        case .lateness: "traffic between a server and its clients is delayed"
+        case .refusal: "a server's connections are closed, and new ones are refused"
+        case .killWorker: "a worker is killed, and another one starts"
+        case .stopWorker: "a worker is suspended"
         case .shutDownWorker: "a worker shuts down gracefully, and another one starts"
         case .cancelWorker: "a worker's service group is cancelled, and another worker starts"
         }

@@ -3,10 +3,9 @@ import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 
-/// What one worker writes down: a line for each event. A line is in the file at once, and stays when the process is
-/// killed.
+/// A worker's event log, with one line per event. Writes are unbuffered, so they survive if the process is killed.
 struct Journal: Sendable {
-    /// When the run began. Lines have the time since then, which is the same for all processes of a machine.
+    /// When the run started. Timestamps are relative to this instant, and comparable across processes on one machine.
     let start: ContinuousClock.Instant
     private let descriptor: Int32
 
@@ -17,19 +16,19 @@ struct Journal: Sendable {
         self.start = start
     }
 
-    /// Writes what happened to a contender for the lock at `path`.
+    /// Records an event of a contender for the lock at `path`.
     func write(_ path: String, _ kind: LockHistory.Kind) {
         guard let text = kind.text(since: start) else { return }
         write("\(path) \(text)")
     }
 
-    /// Writes that the process did not run for a while, up to this moment.
+    /// Records a pause of this process that has just ended.
     func write(pause: Duration) { write("- paused \(pause.nanoseconds)") }
 
-    /// Writes how long a thread waited for a processor between the end of a pause and the stop of a contender.
+    /// Records how long a thread waited for a CPU between the end of a pause and the cancellation of a contender.
     func write(wait: Duration, of contender: String) { write("- waited \(wait.nanoseconds) \(contender)") }
 
-    /// Writes that the worker begins to shut down.
+    /// Records that the worker has started to shut down.
     func write(shutdown: Shutdown.Kind) { write("- shutdown \(shutdown.rawValue)") }
 
     private func write(_ text: String) {
@@ -50,7 +49,7 @@ struct JournalLine {
     var time: ContinuousClock.Instant
     var content: Content
 
-    /// - Returns: `nil` for a line that was not finished.
+    /// - Returns: `nil` for an incomplete line.
     init?(_ line: Substring, start: ContinuousClock.Instant) {
         let fields = line.split(separator: " ")
         guard fields.count >= 4, let time = Int64(fields[0]) else { return nil }
@@ -73,7 +72,7 @@ struct JournalLine {
 }
 
 extension LockHistory.Kind {
-    /// The event as words; `nil` for events that no worker tells.
+    /// Returns the event's journal text, or `nil` for events that workers do not record.
     fileprivate func text(since start: ContinuousClock.Instant) -> String? {
         func words(_ contender: LockHistory.Contender, _ rest: String = "") -> String {
             "\(contender.name) \(contender.permits) \(rest)"

@@ -3,16 +3,17 @@ import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 
-/// Puts together what workers, servers and the database have written down, and has it judged.
+/// Combines the records of the workers, the servers and the database into one history per lock, and checks each
+/// history.
 struct Judge {
     private var histories: [String: LockHistory] = [:]
-    /// When the process of a contender did not run, by the name of the process.
+    /// The pauses of each worker process, keyed by process name.
     private var pauses: [Substring: [Range<ContinuousClock.Instant>]] = [:]
-    /// How long a thread waited for a processor between a pause and the stop of a contender, by the name of that.
+    /// How long a thread waited for a CPU between a pause and a contender's cancellation, keyed by contender name.
     private var waits: [String: Duration] = [:]
     /// The last znode of each contender.
     private var nodes: [LockHistory.Contender: NodePath] = [:]
-    /// The znodes that the servers have deleted with their sessions.
+    /// The znodes that the servers deleted when their sessions ended.
     private var expired: Set<NodePath> = []
     /// How many workers began a shutdown of each kind.
     private(set) var shutdowns: [Shutdown.Kind: Int] = [:]
@@ -41,7 +42,7 @@ struct Judge {
     }
 
     private mutating func add(_ lines: [JournalLine], of process: Substring, killed: ContinuousClock.Instant?) {
-        /// Those of whom the end was not heard, and where.
+        /// The contenders with no recorded end, and the lock paths that they still hold or wait for.
         var open: [LockHistory.Contender: Set<String>] = [:]
         for line in lines {
             guard case .paused(let length) = line.content else { continue }
@@ -56,7 +57,7 @@ struct Judge {
             case .paused: break
             case .waited(let length, let contender): waits[contender] = length
             case .happened(let path, var kind):
-                // The process was stopped between the grant and this line, until the lease was over.
+                // The process was paused between the grant and this line, and the lease expired during the pause.
                 if case .granted(let contender, _, let until?) = kind, until < line.time,
                     pauses(of: contender, during: until..<line.time) > .zero
                 {
@@ -78,11 +79,11 @@ struct Judge {
         }
     }
 
-    /// Adds when the znodes of contenders were deleted.
+    /// Adds the deletions of contenders' znodes from the transaction log.
     ///
-    /// - Parameter left: The names of the znodes that are still there, by path.
-    /// - Returns: When the servers lost a transaction (ZOOKEEPER-4785, for one), by path: when they made a znode that
-    ///   is gone although no server has ever deleted it.
+    /// - Parameter left: The names of the znodes that still exist, keyed by lock path.
+    /// - Returns: For each affected path, when the servers first lost a transaction (see ZOOKEEPER-4785, for example).
+    ///   This is the creation time of a znode that no longer exists although no server deleted it.
     mutating func add(
         _ log: TransactionLog, _ clock: WallClock, _ left: [String: [String]]
     ) -> [String: ContinuousClock.Instant] {
@@ -113,14 +114,14 @@ struct Judge {
     }
 
     mutating func add(_ writes: [Ledger.Write]) {
-        // Only their order counts.
+        // Only the order of the writes matters, so they all get the same timestamp.
         for write in writes {
             histories[write.path, default: LockHistory()].add(
                 .write(token: write.token, accepted: write.isAccepted), at: start)
         }
     }
 
-    // MARK: Judgement
+    // MARK: Checking
 
     var paths: [String] { histories.keys.sorted() }
 
@@ -129,9 +130,9 @@ struct Judge {
         var checker = HistoryChecker()
         checker.permits = Paths.permits(of: path)
         checker.observationLag = .milliseconds(2)
-        // Those who hold together are told in any order.
+        // Contenders that hold the lock together may be notified in any order.
         if checker.permits > 1 { checker.rules.subtract([.tokenOrder, .fifo]) }
-        // Nobody stops the work on a single item in time; its write is refused.
+        // Work on a claimed item is not cancelled in time. Fencing rejects its write instead.
         if path.hasPrefix(Paths.claims) { checker.rules.remove(.lateCancellation) }
         return checker.verdict(on: history)
     }
@@ -144,12 +145,13 @@ struct Judge {
         }
     }
 
-    /// Whether a holder was stopped late because its whole process did not run.
+    /// Returns whether a holder was cancelled late only because its whole process was paused.
     func isExcused(_ violation: HistoryVerdict.Violation, on path: String) -> Bool {
         delayBesidePauses(violation, on: path).map { $0 < .milliseconds(50) } ?? false
     }
 
-    /// For how much of a late stop the holder's process ran; `nil` for other violations, or if it ran all the time.
+    /// Returns the part of a late cancellation's delay during which the holder's process was running. Returns `nil` for
+    /// other violations, or if the process was never paused.
     func delayBesidePauses(_ violation: HistoryVerdict.Violation, on path: String) -> Duration? {
         guard case .lateCancellation(let contender, let delay?) = violation, let stop = end(of: contender, on: path)
         else { return nil }
@@ -157,7 +159,7 @@ struct Judge {
         return paused > .zero ? delay - paused - waits[contender.name, default: .zero] : nil
     }
 
-    /// Whether those whom the violation is about were done with the lock before an instant.
+    /// Returns whether the contenders involved in the violation had finished with the lock before `instant`.
     func isBefore(
         _ instant: ContinuousClock.Instant, _ violation: HistoryVerdict.Violation, on path: String
     ) -> Bool {
@@ -166,18 +168,19 @@ struct Judge {
             .lateCancellation(let contender, _), .heldAfterDeletion(let contender, _):
             end(of: contender, on: path).map { $0 < instant } ?? false
         case .stuckWaiter(_, let since): since < instant
-        // The database has its own memory.
+        // A lost transaction does not excuse these, and the database keeps its own record of tokens.
         case .staleWrite, .freshWrite, .orphanNode: true
         }
     }
 
-    /// What came of those who were told to stop, without those whose process did not run at that time.
+    /// Returns the number of holders that were notified to stop, and the margins of those whose sessions expired.
+    /// Holders whose process was paused at the time are excluded.
     func stops(in verdict: HistoryVerdict, on path: String) -> (count: Int, margins: [Duration]) {
         let stopped = verdict.margins.filter { margin in
             guard let stop = end(of: margin.contender, on: path) else { return false }
             return pauses(of: margin.contender, during: (stop - .seconds(1))..<stop) == .zero
         }
-        // The others have released their locks themselves, over another server.
+        // The remaining holders released their locks themselves, through another server.
         let late = stopped.filter { nodes[$0.contender].map { expired.contains($0) } ?? false }
         return (stopped.count, late.map(\.duration))
     }
@@ -188,7 +191,7 @@ struct Judge {
         }?.instant
     }
 
-    /// For how much of the time the process of a contender did not run.
+    /// Returns how long the contender's process was paused during the given interval.
     private func pauses(of contender: LockHistory.Contender, during time: Range<ContinuousClock.Instant>) -> Duration {
         guard let end = contender.name.lastIndex(of: "-") else { return .zero }
         return pauses[contender.name[..<end], default: []].reduce(.zero) { sum, pause in

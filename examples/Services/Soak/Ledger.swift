@@ -1,19 +1,19 @@
 import GRDB
-import Stage
+import ExampleSupport
 import ZooKeeperLocks
 
-/// What the locks protect: one counter for each of them, in a database that refuses old tokens.
+/// The protected resource: one counter per lock, in a database that rejects stale fencing tokens.
 ///
-/// A holder reads the counter when it begins, and writes the next number when it ends. Of two holders at the same time
-/// one would undo what the other did, and the counter would be less than the number of those who wrote.
+/// A holder reads the counter when it starts and writes the next value when it finishes. If two holders overlapped, one
+/// would overwrite the other's update, and the counter would be less than the number of writes.
 struct Ledger: Sendable {
     private let database: DatabasePool
-    /// Whether the database takes every write.
+    /// Whether the database accepts every write, regardless of its token.
     private let ignoresTokens: Bool
 
-    init(_ place: Place, _ omission: Omission?) throws {
-        database = try place.openDatabase()
-        ignoresTokens = omission == .tokens
+    init(_ environment: Place, _ disabledRule: Omission?) throws {
+        database = try environment.openDatabase()
+        ignoresTokens = disabledRule == .tokens
     }
 
     func prepare() throws {
@@ -30,9 +30,9 @@ struct Ledger: Sendable {
         }
     }
 
-    /// Begins to work on what the lock protects.
+    /// Records the token and reads the counter at the start of a hold.
     ///
-    /// - Returns: The counter; `nil` if the token is an old one.
+    /// - Returns: The counter, or `nil` if the token is stale.
     func begin(_ path: String, _ token: FencingToken) async throws -> Int? {
         try await write { database in
             try database.execute(
@@ -41,30 +41,31 @@ struct Ledger: Sendable {
                     ON CONFLICT (path) DO UPDATE SET czxid = excluded.czxid, turn = excluded.turn
                     WHERE ? OR (czxid, turn) <= (excluded.czxid, excluded.turn)
                     """, arguments: [path, token.rawValue, token.turn ?? 0, ignoresTokens])
-            guard try note(path, token, isEnd: false, in: database) else { return nil }
+            guard try recordAttempt(path, token, isEnd: false, in: database) else { return nil }
             return try Int.fetchOne(database, sql: "SELECT value FROM counter WHERE path = ?", arguments: [path])
         }
     }
 
-    /// Writes the counter, unless somebody with a later token has begun.
+    /// Writes the counter, unless a holder with a later token has started.
     func end(_ path: String, _ token: FencingToken, value: Int) async throws {
         try await write { database in
             try database.execute(
                 sql: "UPDATE counter SET value = ? WHERE path = ? AND (? OR (czxid, turn) = (?, ?))",
                 arguments: [value, path, ignoresTokens, token.rawValue, token.turn ?? 0])
-            _ = try note(path, token, isEnd: true, in: database)
+            _ = try recordAttempt(path, token, isEnd: true, in: database)
         }
     }
 
-    /// Writes down the result that somebody got for a key.
+    /// Records the result that a worker received for a key.
     func store(_ value: String, for key: String) async throws {
         try await write {
             try $0.execute(sql: "INSERT OR IGNORE INTO result (key, value) VALUES (?, ?)", arguments: [key, value])
         }
     }
 
-    /// Writes down whether the statement before this one has changed anything, and returns it.
-    private func note(_ path: String, _ token: FencingToken, isEnd: Bool, in database: Database) throws -> Bool {
+    /// Records and returns whether the preceding statement changed any rows.
+    private func recordAttempt(_ path: String, _ token: FencingToken, isEnd: Bool, in database: Database) throws -> Bool
+    {
         let isAccepted = database.changesCount > 0
         try database.execute(
             sql: "INSERT INTO attempt (path, czxid, turn, isAccepted, isEnd) VALUES (?, ?, ?, ?, ?)",
@@ -72,7 +73,7 @@ struct Ledger: Sendable {
         return isAccepted
     }
 
-    /// Runs `change` also in a cancelled task: what comes too late has to come to the database, which refuses it.
+    /// Runs `change` even in a cancelled task, so that late writes reach the database and exercise its fencing.
     private func write<R: Sendable>(_ change: @escaping @Sendable (Database) throws -> R) async throws -> R {
         try await Task { try await database.write(change) }.value
     }
@@ -85,7 +86,7 @@ extension Ledger {
         var isAccepted: Bool
     }
 
-    /// All that was tried, in its order.
+    /// Returns all attempted writes in order.
     func writes() throws -> [Write] {
         try database.read {
             try Row.fetchAll($0, sql: "SELECT path, czxid, turn, isAccepted FROM attempt ORDER BY id").map { row in
@@ -97,7 +98,7 @@ extension Ledger {
         }
     }
 
-    /// The counters that are not the number of those who wrote, as sentences.
+    /// Returns a message for each counter that differs from its number of accepted increments.
     func lostUpdates() throws -> [String] {
         try database.read {
             try Row.fetchAll(
@@ -106,15 +107,17 @@ extension Ledger {
                     SELECT path, value, sum(isEnd AND isAccepted) AS written FROM counter JOIN attempt USING (path)
                     GROUP BY path HAVING value <> written
                     """
-            ).map { "\($0[2] as Int) holders of \($0[0] as String) have counted, and came to \($0[1] as Int)" }
+            ).map {
+                "\($0[2] as Int) holders of \($0[0] as String) incremented its counter, but its value is \($0[1] as Int)"
+            }
         }
     }
 
-    /// The keys with more than one result, as sentences.
+    /// Returns a message for each key that has more than one result.
     func contradictions() throws -> [String] {
         try database.read {
             try Row.fetchAll($0, sql: "SELECT key, count(*) FROM result GROUP BY key HAVING count(*) > 1")
-                .map { "\($0[1] as Int) different results of \($0[0] as String) were told" }
+                .map { "workers received \($0[1] as Int) different results for \($0[0] as String)" }
         }
     }
 }

@@ -1,15 +1,15 @@
-import Stage
+import ExampleSupport
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
-/// Makes one fault after the other, by a seed: of the same seed come the same faults, of the same length.
+/// Injects a random sequence of faults. The same seed produces the same faults with the same durations.
 struct Mayhem: Sendable {
     let ensemble: PartitionableEnsemble
-    /// The connections of the workers to each of the servers.
+    /// The proxies between the workers and each server.
     let proxies: [FaultProxy]
     let crew: Crew
     let kinds: Set<Fault>
-    /// How long each fault lasts, in seconds; `nil` for another length each time.
+    /// The duration of each fault in seconds, or `nil` for random durations.
     let length: Double?
     let seed: UInt64
     let start: ContinuousClock.Instant
@@ -17,12 +17,13 @@ struct Mayhem: Sendable {
     let report: Report
     let record: Record
 
-    /// Returns when the time is over and all is well again.
+    /// Injects faults until the run ends, and returns after all servers and connections are restored.
     func run() async throws {
         try await withThrowingTaskGroup { group in
             for (number, kind) in Fault.Group.allCases.enumerated() {
                 let faults = Fault.allCases.filter { $0.group == kind && kinds.contains($0) }
-                // Where all servers are harmed again before the sessions of the dead have ended, nobody gets a lock.
+                // Leave longer gaps between server faults. If the next one came before dead workers' sessions had
+                // expired, no worker would ever acquire a lock.
                 let pauses = kind == .servers ? 5000...15_000 : 500...8000
                 group.addTask { try await run(faults, pauses: pauses, SeededGenerator(seed: seed &+ UInt64(number))) }
             }
@@ -42,22 +43,22 @@ struct Mayhem: Sendable {
             if fault.group == .shutdowns { fault = faults[count % faults.count] }
             count += 1
             let pause = Duration.milliseconds(Int.random(in: pauses, using: &generator))
-            // From what nobody notices to what no session survives.
+            // The shortest faults go unnoticed, and the longest expire every session.
             let random = Duration.milliseconds(Int.random(in: 100...10_000, using: &generator))
             let length = self.length.map { .seconds($0) } ?? random
             let target = Int(generator.next() % 1000)
             guard .now + pause + (fault.group == .shutdowns ? .zero : length) < end else { return }
             try await Task.sleep(for: pause)
             report.tell(
-                Begun(
+                FaultEvent(
                     seconds: (.now - start) / .seconds(1), fault: fault,
                     length: fault.lasts ? length / .seconds(1) : nil))
             record.countFault()
-            try await make(fault, for: length, target)
+            try await inject(fault, for: length, target)
         }
     }
 
-    private struct Begun: Report.Event {
+    private struct FaultEvent: Report.Event {
         var event = "fault"
         var seconds: Double
         var fault: Fault
@@ -69,10 +70,10 @@ struct Mayhem: Sendable {
         }
     }
 
-    private func make(_ fault: Fault, for length: Duration, _ target: Int) async throws {
+    private func inject(_ fault: Fault, for length: Duration, _ target: Int) async throws {
         switch fault.group {
-        case .servers: try await harm(try await servers(for: fault, target), by: fault, for: length)
-        case .connections: try await disturb(proxies[target % proxies.count], by: fault, for: length)
+        case .servers: try await disruptServers(try await servers(for: fault, target), by: fault, for: length)
+        case .connections: try await disruptConnections(proxies[target % proxies.count], by: fault, for: length)
         case .shutdowns where fault == .cancelWorker: crew.interruptAndRestart(target % crew.count)
         case .shutdowns: crew.terminateAndRestart(target % crew.count)
         case .workers:
@@ -88,7 +89,7 @@ struct Mayhem: Sendable {
         }
     }
 
-    /// The servers that a fault is about. For one that is about what the leader sends, the leader comes first.
+    /// Returns the servers that a fault affects. For a fault in the leader's outgoing traffic, the leader comes first.
     private func servers(for fault: Fault, _ target: Int) async throws -> [TestServer] {
         let servers = ensemble.ensemble
         switch fault {
@@ -100,13 +101,13 @@ struct Mayhem: Sendable {
             let followers = try await servers.followers()
             return [try await servers.leader(), followers[target % followers.count]]
         default:
-            // Two of them, in any order, with or without the leader.
+            // Pick any two servers, which may include the leader.
             let first = target % servers.members.count
             return [servers.members[first], servers.members[(first + 1) % servers.members.count]]
         }
     }
 
-    private func harm(_ servers: [TestServer], by fault: Fault, for length: Duration) async throws {
+    private func disruptServers(_ servers: [TestServer], by fault: Fault, for length: Duration) async throws {
         switch fault {
         case .killLeader, .killFollower, .killTwo:
             for server in servers { try await server.kill() }
@@ -133,7 +134,7 @@ struct Mayhem: Sendable {
         }
     }
 
-    private func disturb(_ proxy: FaultProxy, by fault: Fault, for length: Duration) async throws {
+    private func disruptConnections(_ proxy: FaultProxy, by fault: Fault, for length: Duration) async throws {
         switch fault {
         case .silence: await proxy.freeze()
         case .halfSilence: await proxy.freeze(.toClient)

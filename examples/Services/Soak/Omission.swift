@@ -6,18 +6,18 @@ import ArgumentParser
 import ZooKeeperLocks
 #endif
 
-/// A rule of safety to leave out, so that one can see that the soak notices.
+/// A safety rule to disable, in order to verify that the soak test detects the resulting violations.
 enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
-    /// The database takes every write, whatever its token.
+    /// The database accepts every write, regardless of its token.
     case tokens
-    /// Whoever sees the one ahead leave takes the lock, even if that one had only waited.
+    /// A waiter takes the lock when its predecessor leaves, even if the predecessor was only waiting.
     case order
-    /// Readers take the lock beside a writer.
+    /// Readers acquire the lock while a writer holds it.
     case writers
     /// A worker that shuts down closes its client immediately, while its holders are still working.
     case shutdown
 
-    /// Returns settings of a lock without this rule.
+    /// Lock options with this rule disabled.
     var options: DistributedLock.Options {
         var options = DistributedLock.Options()
         #if DEBUG
@@ -27,7 +27,7 @@ enum Omission: String, Codable, CaseIterable, ExpressibleByArgument {
         return options
     }
 
-    /// Whether this program can leave out the rule. Those of the locks are built in, except for tests.
+    /// Whether this build can disable the rule. The locks' own rules can be disabled only in debug builds.
     var isPossible: Bool {
         #if DEBUG
         true

@@ -1,4 +1,4 @@
-/// Where the workers meet.
+/// The znode paths that the workers contend for.
 enum Paths {
     static let lock = "/soak/lock"
     static let turns = "/soak/turns"
@@ -8,16 +8,16 @@ enum Paths {
     static let stripes = "/soak/stripes"
     static let election = "/soak/election"
     static let claims = "/soak/claims"
-    /// Where the recipe has its claims.
+    /// The path under which `BatchClaim` stores its claims.
     static let claimed = "/soak/claims/claims"
     static let items = (1...20).map { "item-\($0)" }
     static let results = "/soak/results"
 
-    /// How many permits there are at a path; see `HistoryChecker.permits`.
+    /// Returns the number of permits at a path. See `HistoryChecker.permits`.
     static func permits(of path: String) -> Int {
         switch path {
         case permits: 3
-        // More than there are readers.
+        // This exceeds the number of readers, so readers never exclude each other.
         case readWrite: 1000
         default: 1
         }

@@ -1,16 +1,16 @@
 import Foundation
 import Synchronization
 
-/// Writes down when this process did not run: it was stopped, or the processors were busy. What it is late with in such
-/// a time is nobody's fault.
+/// Records the periods in which this process did not run, because it was suspended or the CPUs were busy. Delays caused
+/// by such pauses are not violations.
 final class Pauses: Sendable {
-    /// Nanoseconds for which each thread has waited for a processor, by its number.
+    /// The nanoseconds that each thread has spent waiting for a CPU, keyed by thread ID.
     private typealias Waits = [String: Int64]
 
     private let journal: Journal
     private let lastPause = Mutex<(end: ContinuousClock.Instant, waits: Waits)?>(nil)
 
-    /// Starts a thread that looks out for pauses for as long as this object exists.
+    /// Starts a thread that detects pauses for as long as this object exists.
     init(journal: Journal) {
         self.journal = journal
         Thread.detachNewThread { [weak self] in
@@ -28,17 +28,17 @@ final class Pauses: Sendable {
         }
     }
 
-    /// Writes down the longest time for which a thread has waited for a processor since a pause that has just ended.
+    /// Records the longest time that any thread has waited for a CPU since a pause that has just ended.
     ///
-    /// After a pause all threads want to run at once. The one that stops holders may have to wait although the one that
-    /// looks out for pauses does not.
+    /// All threads become runnable together after a pause. The thread that cancels holders may have to wait even if the
+    /// thread that detects pauses does not.
     func explainStop(of contender: String) {
         guard let pause = lastPause.withLock({ $0 }), .now - pause.end < .seconds(1) else { return }
         let longest = Self.waits().map { $0.value - pause.waits[$0.key, default: 0] }.max()
         if let longest { journal.write(wait: .nanoseconds(longest), of: contender) }
     }
 
-    /// - Returns: Nothing if the kernel does not count them.
+    /// - Returns: An empty dictionary if the kernel does not provide scheduler statistics.
     private static func waits() -> Waits {
         var waits = Waits()
         for thread in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/task")) ?? [] {

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// What this process has seen of a run: its faults, and how the clocks went.
+/// What the parent process records during a run: faults, kills, finished workers and clock readings.
 final class Record: Sendable {
     private struct State {
         var faults = 0
@@ -13,12 +13,12 @@ final class Record: Sendable {
 
     func countFault() { state.withLock { $0.faults += 1 } }
 
-    /// The worker, counted from 1, is about to be killed.
+    /// Records that a worker is about to be killed. Workers are numbered from 1.
     func kill(_ worker: Int) { state.withLock { $0.kills[worker, default: []].append(.now) } }
 
-    /// The worker has ended in good order.
+    /// Records that a worker finished normally.
     ///
-    /// - Returns: How many have.
+    /// - Returns: The number of workers that have finished.
     func finish(_ worker: Int) -> Int {
         state.withLock {
             $0.finished.insert(worker)

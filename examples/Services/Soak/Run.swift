@@ -1,10 +1,10 @@
 import Foundation
-import Stage
+import ExampleSupport
 import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
-/// One run: workers, faults, and the judgement.
+/// One soak run, which starts the workers, injects faults and checks the result.
 struct Run: Sendable {
     let soak: Soak
     let directory: String
@@ -12,8 +12,8 @@ struct Run: Sendable {
     let ensemble: PartitionableEnsemble
     let proxies: [FaultProxy]
 
-    /// How long the workers have for their last locks when all is well again.
-    private static let patience = Duration.seconds(60)
+    /// How long the workers have to finish with their last locks after all faults have ended.
+    private static let drainTimeout = Duration.seconds(60)
 
     func verdict() async throws -> Verdict {
         let ledger = try Ledger(place, soak.leaveOut)
@@ -27,7 +27,7 @@ struct Run: Sendable {
         }
         let record = Record()
         try await Crew.with(WorkerCommand.name, assignments) {
-            (crew, finished: AsyncStream<Crew.Report<Int>>) in
+            (processes, finished: AsyncStream<Crew.Report<Int>>) in
             let reading = Task {
                 while !Task.isCancelled {
                     record.readClocks()
@@ -35,18 +35,19 @@ struct Run: Sendable {
                 }
             }
             defer { reading.cancel() }
-            let mayhem = Mayhem(
-                ensemble: ensemble, proxies: proxies, crew: crew, kinds: Set(soak.faults), length: soak.length,
+            let injector = Mayhem(
+                ensemble: ensemble, proxies: proxies, crew: processes, kinds: Set(soak.faults), length: soak.length,
                 seed: soak.seed, start: start, end: end, report: Report(isJSON: soak.json), record: record)
-            try await mayhem.run()
-            try await untilAll(crew.count, are: finished, in: record, until: max(.now, end) + Self.patience)
+            try await injector.run()
+            try await waitForWorkers(
+                processes.count, finished: finished, in: record, until: max(.now, end) + Self.drainTimeout)
         }
-        return try await judge(record, ledger, start)
+        return try await check(record, ledger, start)
     }
 
-    /// Waits until all workers have ended, but not beyond the deadline.
-    private func untilAll(
-        _ count: Int, are finished: AsyncStream<Crew.Report<Int>>, in record: Record,
+    /// Waits until all workers have finished or the deadline has passed.
+    private func waitForWorkers(
+        _ count: Int, finished: AsyncStream<Crew.Report<Int>>, in record: Record,
         until deadline: ContinuousClock.Instant
     ) async throws {
         try await withThrowingTaskGroup { group in
@@ -57,54 +58,55 @@ struct Run: Sendable {
         }
     }
 
-    private func judge(
+    private func check(
         _ record: Record, _ ledger: Ledger, _ start: ContinuousClock.Instant
     ) async throws -> Verdict {
         var verdict = Verdict(seed: soak.seed, minutes: soak.minutes, servers: await version())
         verdict.faults = record.faults
-        var judge = Judge(start: start)
-        try judge.read(directory, kills: record.kills)
-        verdict.gracefulShutdowns = judge.shutdowns[.graceful, default: 0]
-        verdict.cancelledShutdowns = judge.shutdowns[.cancelled, default: 0]
-        verdict.holdersInShutdown = judge.holdersInShutdown.count
-        let left = try await nodesLeft(at: judge.paths.filter { !$0.hasPrefix(Paths.claims) } + [Paths.claimed])
-        let lost = judge.add(try TransactionLog(of: ensemble.ensemble.members), record.clock, left)
+        var checker = Judge(start: start)
+        try checker.read(directory, kills: record.kills)
+        verdict.gracefulShutdowns = checker.shutdowns[.graceful, default: 0]
+        verdict.cancelledShutdowns = checker.shutdowns[.cancelled, default: 0]
+        verdict.holdersInShutdown = checker.holdersInShutdown.count
+        let left = try await nodesLeft(at: checker.paths.filter { !$0.hasPrefix(Paths.claims) } + [Paths.claimed])
+        let lost = checker.add(try TransactionLog(of: ensemble.ensemble.members), record.clock, left)
         let writes = try ledger.writes()
-        judge.add(writes)
+        checker.add(writes)
         verdict.refusedWrites = writes.count { !$0.isAccepted }
         verdict.violations = try ledger.lostUpdates() + ledger.contradictions()
         for worker in 1...soak.workers where !record.finished.contains(worker) {
             verdict.violations.append(
-                "worker \(worker) still waited for a lock, or held one, \(Self.patience) after all was well again")
+                "worker \(worker) was still holding or waiting for a lock \(Self.drainTimeout) after the last fault ended"
+            )
         }
-        for path in judge.paths {
-            guard let history = judge.verdict(on: path) else { continue }
-            verdict.add(history, judge.stops(in: history, on: path))
-            // Whoever wants two of the accounts waits for the one while nobody has the other.
+        for path in checker.paths {
+            guard let history = checker.verdict(on: path) else { continue }
+            verdict.add(history, checker.stops(in: history, on: path))
+            // A multi-lock can wait for one account while the other is free, so gaps are expected on these paths.
             if !Paths.accounts.contains(path) {
                 verdict.longestGap = max(verdict.longestGap, history.longestGap.seconds)
             }
-            for violation in history.violations where !judge.isExcused(violation, on: path) {
-                let isOurs = lost[path].map { judge.isBefore($0, violation, on: path) } ?? true
+            for violation in history.violations where !checker.isExcused(violation, on: path) {
+                let isLibraryFault = lost[path].map { checker.isBefore($0, violation, on: path) } ?? true
                 var text = "\(path): \(violation)"
-                if let delay = judge.delayBesidePauses(violation, on: path) {
-                    text += "; its process stood still for all but \(delay.seconds) s of that"
+                if let delay = checker.delayBesidePauses(violation, on: path) {
+                    text += "; its process was paused for all but \(delay.seconds) s of that"
                 }
-                if let kind = judge.shutdown(during: violation) { text += ", during a \(kind.rawValue) shutdown" }
-                if isOurs { verdict.violations.append(text) } else { verdict.violationsOfServers.append(text) }
+                if let kind = checker.shutdown(during: violation) { text += ", during a \(kind.rawValue) shutdown" }
+                if isLibraryFault { verdict.violations.append(text) } else { verdict.violationsOfServers.append(text) }
             }
         }
         for (path, names) in left { verdict.violations += names.map { "\(path): \($0) was left behind" } }
         return verdict
     }
 
-    /// The names that are in the queues although all workers have ended, by path.
+    /// Returns the znodes that remain in the queues after all workers have exited, keyed by lock path.
     private func nodesLeft(at paths: [String]) async throws -> [String: [String]] {
         var configuration = place.configuration("soak")
         configuration.servers = ensemble.ensemble.connectString
         return try await ZooKeeperClient.with(configuration) { client in
             var left: [String: [String]] = [:]
-            // Time for the sessions of those who were killed last.
+            // Allow time for the sessions of the most recently killed workers to expire.
             let deadline = ContinuousClock.now + place.sessionTimeout * 2
             for path in paths {
                 repeat {
@@ -117,8 +119,8 @@ struct Run: Sendable {
     }
 
     private func version() async -> String {
-        let answer = try? await ensemble.ensemble.members.first?.fourLetterWord("srvr")
-        let version = answer?.split(separator: "\n").first?.split(separator: " ").dropFirst(2).first
+        let response = try? await ensemble.ensemble.members.first?.fourLetterWord("srvr")
+        let version = response?.split(separator: "\n").first?.split(separator: " ").dropFirst(2).first
         return version.map { String($0.prefix { $0 != "-" }) } ?? "?"
     }
 }
@@ -133,6 +135,6 @@ extension Verdict {
 }
 
 extension Duration {
-    /// In seconds, to a hundredth.
+    /// The duration in seconds, rounded to two decimal places.
     fileprivate var seconds: Double { (self / .milliseconds(10)).rounded() / 100 }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Foundation
-import Stage
+import ExampleSupport
 import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
@@ -9,10 +9,10 @@ import ZooKeeperTestKit
 struct Soak: AsyncParsableCommand, Sendable {
     static let configuration = CommandConfiguration(
         commandName: "soak",
-        abstract: "Workers contend for locks of all kinds on three servers, while everything fails that can fail.",
+        abstract: "Workers contend for locks of all kinds on three servers, while faults are injected.",
         discussion: """
-            All that workers, servers and the database have seen is judged at the end. The same seed gives the same \
-            faults again, though not at the same instants of the workers.
+            At the end, the records of the workers, servers and database are checked for violations. The same seed \
+            repeats the same faults, but not their timing relative to the workers.
 
             Kinds of faults: \(Fault.allCases.map(\.rawValue).joined(separator: ", ")).
 
@@ -21,40 +21,43 @@ struct Soak: AsyncParsableCommand, Sendable {
         subcommands: [WorkerCommand.self]
     )
 
-    @Option(help: "How long the workers work.")
+    @Option(help: "How long the workers run.")
     var minutes = 1.0
 
-    @Option(help: "The seed of the faults. (default: another one each time)")
+    @Option(help: "The seed for choosing faults. (default: random)")
     var seed: UInt64 = .random(in: 1...999_999)
 
-    @Option(help: "How many workers there are. Each is a process.")
+    @Option(help: "The number of worker processes.")
     var workers = 4
 
-    @Option(parsing: .upToNextOption, help: "Only these kinds of faults.")
+    @Option(parsing: .upToNextOption, help: "Inject only these kinds of faults.")
     var faults: [Fault] = Fault.allCases
 
-    @Option(help: "How long each fault lasts, in seconds. (default: between a tenth of a second and ten)")
+    @Option(help: "How long each fault lasts, in seconds. (default: random, from 0.1 to 10)")
     var length: Double?
 
-    @Option(help: "A rule to leave out, to see that this is noticed: tokens, order, writers or shutdown.")
+    @Option(
+        help: "A safety rule to disable, to verify that violations are detected: tokens, order, writers or shutdown.")
     var leaveOut: Omission?
 
-    @Option(help: "A new directory for what is written down. (default: one that stays only after a violation)")
+    @Option(help: "A new directory for the journals and database. (default: temporary, kept after a violation)")
     var keep: String?
 
-    @Flag(help: "Write JSON objects, one a line.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     func validate() throws {
         guard minutes.isFinite, (0.1...1440).contains(minutes) else {
-            throw ValidationError("--minutes \(minutes): name between 0.1 and 1440")
+            throw ValidationError("--minutes \(minutes): must be between 0.1 and 1440")
         }
-        guard (1...32).contains(workers) else { throw ValidationError("--workers \(workers): name between 1 and 32") }
+        guard (1...32).contains(workers) else {
+            throw ValidationError("--workers \(workers): must be between 1 and 32")
+        }
         if let length, !length.isFinite || !(0.001...600).contains(length) {
-            throw ValidationError("--length \(length): name between 0.001 and 600")
+            throw ValidationError("--length \(length): must be between 0.001 and 600")
         }
         if let keep, FileManager.default.fileExists(atPath: keep) {
-            throw ValidationError("--keep \(keep): it is there; name a new directory")
+            throw ValidationError("--keep \(keep): the path already exists; specify a new directory")
         }
         if let leaveOut, !leaveOut.isPossible {
             throw ValidationError("--leave-out \(leaveOut.rawValue) needs a debug build")
@@ -62,18 +65,18 @@ struct Soak: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let verdict = try await untilInterrupted { try await judgedRun() }
+        let verdict = try await untilInterrupted { try await checkedRun() }
         Report(isJSON: json).tell(verdict)
         if !verdict.violations.isEmpty { throw ExitCode(1) }
     }
 
-    private func judgedRun() async throws -> Verdict {
+    private func checkedRun() async throws -> Verdict {
         let directory = keep ?? FileManager.default.temporaryDirectory.appending(path: "soak-\(UUID())").path
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: keep == nil)
         var isKept = keep != nil
         defer { if !isKept { try? FileManager.default.removeItem(atPath: directory) } }
         var verdict = try await verdict(in: directory)
-        // A seed repeats the faults but not their instants, so only the journals can explain a violation.
+        // A seed repeats the faults but not their timing, so only the journals can explain a violation.
         if !verdict.violations.isEmpty { (isKept, verdict.journals) = (true, directory) }
         return verdict
     }
@@ -82,11 +85,11 @@ struct Soak: AsyncParsableCommand, Sendable {
         try await PartitionableEnsemble.with(seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")
-                return try await Place.with(servers: servers, database: "\(directory)/soak.sqlite") { place in
-                    var place = place
-                    place.sessionTimeout = .seconds(4)
+                return try await Place.with(servers: servers, database: "\(directory)/soak.sqlite") { environment in
+                    var environment = environment
+                    environment.sessionTimeout = .seconds(4)
                     return try await Run(
-                        soak: self, directory: directory, place: place, ensemble: ensemble, proxies: proxies
+                        soak: self, directory: directory, place: environment, ensemble: ensemble, proxies: proxies
                     )
                     .verdict()
                 }
@@ -94,7 +97,7 @@ struct Soak: AsyncParsableCommand, Sendable {
         }
     }
 
-    /// Runs `body` with a proxy in front of each of the servers.
+    /// Runs `body` with a proxy in front of each server.
     private func withProxies<R: Sendable>(
         to servers: ArraySlice<TestServer>, _ proxies: [FaultProxy] = [], _ body: ([FaultProxy]) async throws -> R
     ) async throws -> R {

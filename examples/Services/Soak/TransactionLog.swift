@@ -1,24 +1,25 @@
 import Foundation
 import ZooKeeperTestKit
 
-/// What the servers have written to their disks: when they created and deleted which znodes, by the leader's clock.
+/// The servers' on-disk transaction logs, which record when each znode was created and deleted according to the
+/// leader's clock.
 ///
 /// The format is that of `FileTxnLog` and `zookeeper.jute` in ZooKeeper's sources, of version 3.6 and later.
 struct TransactionLog {
     struct Transaction {
         var zxid: Int64
-        /// In milliseconds since 1970.
+        /// The time in milliseconds since 1970.
         var time: Int64
         var created: [String] = []
         var deleted: [String] = []
-        /// Whether the znodes were deleted with their session.
+        /// Whether the znodes were deleted because their session ended.
         var endsSession = false
-        /// Whether most servers have written it. Others may have been dropped when the leader changed, or have come to
-        /// a server as part of a copy of all data.
+        /// Whether a majority of the servers logged the transaction. If not, it may have been dropped in a leader
+        /// change, or have reached a server only in a snapshot.
         var isCommitted = false
     }
 
-    /// The transactions that create or delete znodes, in their order.
+    /// The transactions that create or delete znodes, in zxid order.
     private(set) var transactions: [Transaction] = []
 
     init(of members: [TestServer]) throws {
@@ -47,17 +48,17 @@ struct TransactionLog {
     private static func transactions(in file: Reader) -> [Transaction] {
         var file = file
         var transactions: [Transaction] = []
-        // The name, version and database of the file.
+        // Skip the file header: magic number, version and database ID.
         file.offset = 16
         while true {
-            // Behind the last transaction are zeroes, or one that was not finished.
+            // The last complete transaction is followed by zeroes or by a partial one.
             guard file.has(12) else { return transactions }
-            // A checksum.
+            // Skip the checksum.
             file.offset += 8
             let length = Int(file.int32())
             guard length >= 32, file.has(length + 1) else { return transactions }
             let end = file.offset + length
-            // The session and its request.
+            // Skip the session ID and the cxid.
             file.offset += 12
             var transaction = Transaction(zxid: file.int64(), time: file.int64())
             add(file.int32(), &file, to: &transaction)
@@ -89,7 +90,7 @@ struct TransactionLog {
         }
     }
 
-    /// Reads numbers and texts as Java writes them. Behind the end there are only zeroes.
+    /// Reads big-endian integers and length-prefixed strings. Reading past the end yields zero or an empty string.
     private struct Reader {
         let bytes: UnsafeRawBufferPointer
         var offset = 0

@@ -1,12 +1,12 @@
 import Foundation
 
-/// The two clocks of a machine beside each other, so that what the servers write can be told with what the workers do.
-/// Somebody may set the one that the servers use.
+/// Converts the servers' wall-clock timestamps to the workers' monotonic clock. It uses repeated readings of both
+/// clocks, because the wall clock can be adjusted during a run.
 struct WallClock {
     private var readings: [(wall: Int64, instant: ContinuousClock.Instant)] = []
 
     mutating func read() {
-        // This thread may have to wait for a processor between the two; then another reading is better.
+        // Retry if the thread was descheduled between reading the two clocks.
         for _ in 0..<10 {
             let before = ContinuousClock.now
             let wall = Int64(Date().timeIntervalSince1970 * 1000)
@@ -18,7 +18,7 @@ struct WallClock {
     /// - Parameter time: A time in milliseconds since 1970.
     /// - Returns: The end of that millisecond.
     func instant(of time: Int64) -> ContinuousClock.Instant? {
-        // The readings are few, and most times are near the last one asked for; a search by halves is quick enough.
+        // Binary search for the last reading at or before `time`.
         var (low, high) = (0, readings.count)
         while low < high {
             let middle = (low + high) / 2

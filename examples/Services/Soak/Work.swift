@@ -6,7 +6,7 @@ import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What a worker does until the end: it contends for a lock of each kind, again and again.
+/// A worker's workload, which repeatedly contends for one lock of each kind until the run ends.
 struct Work: Service {
     typealias Contender = LockHistory.Contender
 
@@ -28,7 +28,8 @@ struct Work: Service {
                         do {
                             try await job(&random)
                         } catch {
-                            // Whoever did not get the lock, or has lost it, tries again; the journal has it.
+                            // Retry after a failed acquisition or a lost lock. The journal has already recorded the
+                            // outcome.
                             try? await Task.sleep(for: .milliseconds(20))
                         }
                     }
@@ -53,13 +54,13 @@ struct Work: Service {
 
     private func lock(_ random: inout SeededGenerator) async throws {
         let lock = try client.lock(Paths.lock, options: options)
-        // Some are impatient, so that places in the middle of the queue become free.
-        let patience: Duration? = random.next() % 4 == 0 ? .milliseconds(Int(random.next() % 400)) : nil
-        try await attempt([Paths.lock], &random) { body in try await lock.withLock(timeout: patience) { await body($0) }
+        // Some attempts time out, so that contenders also leave from the middle of the queue.
+        let timeout: Duration? = random.next() % 4 == 0 ? .milliseconds(Int(random.next() % 400)) : nil
+        try await attempt([Paths.lock], &random) { body in try await lock.withLock(timeout: timeout) { await body($0) }
         }
     }
 
-    /// Tells its place in the queue, too, and watches over its lease by itself.
+    /// Uses `acquire` directly, records its queue position, and monitors the lease itself.
     private func queue(_ random: inout SeededGenerator) async throws {
         let lock = try client.lock(Paths.lock, options: options)
         let contender = newContender()
@@ -153,7 +154,7 @@ struct Work: Service {
         if batch.isEmpty { try await Task.sleep(for: .milliseconds(50)) }
     }
 
-    /// A new result every few seconds, and all have to get the same one.
+    /// Requests a new `RunOnce` result every three seconds. All workers must receive the same value.
     private func result(_ random: inout SeededGenerator) async throws {
         let key = "\(Paths.results)/\(Int((ContinuousClock.now - assignment.start) / .seconds(3)))"
         let length = holdLength(&random)
@@ -167,7 +168,7 @@ struct Work: Service {
 
     // MARK: Holding
 
-    /// Asks for the locks at `paths`, holds them for a while, and writes down each step.
+    /// Acquires the locks at `paths`, holds them for a while, and records each step.
     private func attempt(
         _ paths: [String], permits: Int = 1, isCounted: Bool = true, _ random: inout SeededGenerator,
         _ acquire: (_ body: (Lease) async -> Void) async throws -> Void
@@ -192,10 +193,11 @@ struct Work: Service {
     private func hold(
         _ paths: [String], _ contender: Contender, _ lease: Lease, isCounted: Bool = true, for length: Duration
     ) async {
-        @Sendable func tell(_ kind: LockHistory.Kind) { for path in paths { journal.write(path, kind) } }
+        @Sendable func record(_ kind: LockHistory.Kind) { for path in paths { journal.write(path, kind) } }
         let granted = lease.validUntil
-        tell(.granted(contender, token: lease.fencingToken, validUntil: granted))
-        // Beside the work, which may have to wait for the database while the lease is renewed.
+        record(.granted(contender, token: lease.fencingToken, validUntil: granted))
+        // Record renewals in a separate task, because the work may be blocked on the database while the lease is
+        // renewed.
         let renewals = Task {
             var until = granted
             while !Task.isCancelled {
@@ -203,7 +205,7 @@ struct Work: Service {
                 let promise = shutdown.promise(from: until, to: lease.validUntil)
                 guard promise != until else { continue }
                 until = promise
-                tell(.renewed(contender, validUntil: until))
+                record(.renewed(contender, validUntil: until))
             }
         }
         await withTaskCancellationHandler {
@@ -214,16 +216,17 @@ struct Work: Service {
             try? await Task.sleep(for: length)
             // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
             if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
-            // Without a look at the lease: what the database has to refuse is to come to the database.
+            // Deliberately write without checking the lease, so that stale writes reach the database.
             for (path, value) in counters { try? await ledger.end(path, lease.fencingToken, value: value + 1) }
-            // This may wait for a thread, and a cancellation in that time has to be written down, too.
+            // Wait inside the handler's scope, because this can take a while and a cancellation during the wait must
+            // also be recorded.
             renewals.cancel()
             _ = await renewals.result
         } onCancel: {
-            tell(.cancelled(contender))
+            record(.cancelled(contender))
             pauses.explainStop(of: contender.name)
         }
-        tell(.bodyEnded(contender))
+        record(.bodyEnded(contender))
     }
 
     private func newContender(permits: Int = 1) -> Contender {
@@ -231,7 +234,7 @@ struct Work: Service {
         return Contender("\(assignment.number)-\(getpid())-\(number)", permits: permits)
     }
 
-    /// Mostly a few milliseconds, and sometimes so long that a fault has to come in between.
+    /// Returns a hold time that is usually a few milliseconds, but occasionally long enough to span a fault.
     private func holdLength(_ random: inout SeededGenerator) -> Duration {
         assignment.holdLength ?? .milliseconds(Int(random.next() % (random.next() % 20 == 0 ? 5000 : 20)))
     }
@@ -240,7 +243,7 @@ struct Work: Service {
 extension WorkerAssignment {
     /// The seed for one of the worker's jobs.
     fileprivate func seed(of job: String) -> UInt64 {
-        // Not `hashValue`, which is another one in each process.
+        // Avoid `hashValue`, which differs between processes.
         job.utf8.reduce(seed &+ UInt64(number)) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
     }
 }

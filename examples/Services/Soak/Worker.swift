@@ -1,17 +1,17 @@
 import Foundation
 import Logging
 import ServiceLifecycle
-import Stage
+import ExampleSupport
 import ZooKeeper
 
-/// What one worker has to know.
+/// The configuration of one worker.
 struct WorkerAssignment: Assignment {
     var place: Place
-    /// The number of the worker, from 1 on.
+    /// The worker number, starting at 1.
     var number: Int
     var seed: UInt64
     var start: ContinuousClock.Instant
-    /// From when on the worker asks for nothing more.
+    /// When the worker stops requesting locks.
     var end: ContinuousClock.Instant
     var omission: Omission?
     /// The directory for journals.
@@ -22,7 +22,7 @@ struct WorkerAssignment: Assignment {
     var windDown = Duration.milliseconds(300)
 }
 
-/// A service group of a client and the work that uses it, as an application would have.
+/// Runs a client and its workload in a service group, as an application would.
 struct Worker: Sendable {
     enum Outcome { case finished, shutDown }
 

@@ -1,11 +1,11 @@
 import ArgumentParser
 import Foundation
 import Logging
-import Stage
+import ExampleSupport
 import UnixSignals
 import ZooKeeper
 
-/// Runs a worker as a process of its own. SIGTERM shuts it down gracefully, and SIGINT cancels it.
+/// Runs a worker in a child process. SIGTERM shuts it down gracefully, and SIGINT cancels it.
 struct WorkerCommand: AsyncParsableCommand, Sendable {
     static let name = "worker"
     static let configuration = CommandConfiguration(commandName: name, shouldDisplay: false)
@@ -32,7 +32,7 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
 
     private var configuration: ZooKeeperClient.Configuration {
         var configuration = assignment.place.configuration("soak")
-        // Servers that are gone and leases that are lost are what this is about.
+        // Lost connections and lost leases are expected here, so do not log them.
         configuration.logger.logLevel = .critical
         return configuration
     }

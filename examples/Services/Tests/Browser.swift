@@ -5,13 +5,13 @@ import NIOHTTP1
 import Subprocess
 import Testing
 
-/// Debian's Chromium without a window, driven by the WebDriver protocol.
+/// A headless instance of Debian's Chromium, controlled through WebDriver.
 struct Browser: Sendable {
     private let session: String
 
     static var isInstalled: Bool { FileManager.default.isExecutableFile(atPath: "/usr/bin/chromedriver") }
 
-    /// Runs `body` with a browser that shows the page.
+    /// Runs `body` with a browser that has loaded the given page.
     static func showing(
         _ address: String, width: Int = 1000, height: Int = 900,
         _ body: @escaping @Sendable (Browser) async throws -> Void
@@ -25,9 +25,9 @@ struct Browser: Sendable {
                 let options: [String: Any] = [
                     "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--window-size=\(width),\(height)"]
                 ]
-                let answer = try await post(
+                let reply = try await post(
                     driver, ["capabilities": ["alwaysMatch": ["browserName": "chrome", "goog:chromeOptions": options]]])
-                let id = try #require((answer as? [String: Any])?["sessionId"] as? String)
+                let id = try #require((reply as? [String: Any])?["sessionId"] as? String)
                 let browser = Browser(session: "\(driver)/\(id)")
                 do {
                     _ = try await post("\(browser.session)/url", ["url": address])
@@ -49,13 +49,13 @@ struct Browser: Sendable {
         _ = try await HTTPClient.shared.execute(request, timeout: .seconds(20))
     }
 
-    /// What a script returns, as text.
+    /// Runs a script and returns its result as a string.
     func evaluate(_ script: String) async throws -> String {
         let value = try await Self.post("\(session)/execute/sync", ["script": script, "args": [String]()])
         return value.map { "\($0)" } ?? ""
     }
 
-    /// Waits until a script returns that text.
+    /// Waits until the script returns `text`.
     func until(_ script: String, is text: String) async throws {
         var last = ""
         let deadline = ContinuousClock.now + .seconds(60)
@@ -76,11 +76,11 @@ struct Browser: Sendable {
 
     private static func value(_ response: HTTPClientResponse) async throws -> Any? {
         let bytes = try await response.body.collect(upTo: 50_000_000)
-        let answer = try JSONSerialization.jsonObject(with: Data(bytes.readableBytesView)) as? [String: Any]
+        let reply = try JSONSerialization.jsonObject(with: Data(bytes.readableBytesView)) as? [String: Any]
         guard response.status == .ok else {
-            struct Refused: Error { var answer: String }
-            throw Refused(answer: "\(answer ?? [:])")
+            struct WebDriverError: Error { var reply: String }
+            throw WebDriverError(reply: "\(reply ?? [:])")
         }
-        return answer?["value"]
+        return reply?["value"]
     }
 }

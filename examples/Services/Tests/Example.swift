@@ -3,33 +3,33 @@ import Subprocess
 import SystemPackage
 import Testing
 
-/// One of the examples, as its reader starts it.
+/// Runs one of the example executables as a user would.
 struct Example {
     let path: FilePath
-    /// The folder of the package.
+    /// The package's root directory.
     static let package = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().path
 
     init(_ name: String) throws {
-        // The tests are built into the same folder.
+        // The examples are built into the same directory as the test executable.
         let folder = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
         path = FilePath(folder).removingLastComponent().appending(name)
         try #require(FileManager.default.fileExists(atPath: path.string), "\(path) is not built")
     }
 
-    struct Ended {
+    struct Outcome {
         var status: TerminationStatus
-        /// What it told, an object a line.
+        /// The JSON events that the example printed, one per line.
         var events: [[String: Any]]
 
-        /// The last event, with what came of it all.
+        /// The last event, which contains the overall result.
         var verdict: [String: Any] { events.last ?? [:] }
         func number(_ key: String) -> Int? { verdict[key] as? Int }
     }
 
-    func run(_ arguments: String...) async throws -> Ended { try await run(arguments) }
+    func run(_ arguments: String...) async throws -> Outcome { try await run(arguments) }
 
-    /// Runs it to its end.
-    func run(_ arguments: [String]) async throws -> Ended {
+    /// Runs the example to completion.
+    func run(_ arguments: [String]) async throws -> Outcome {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(
             .path(path), arguments: Arguments(arguments + ["--json"]), output: .string(limit: 1_000_000),
@@ -38,11 +38,11 @@ struct Example {
         let events = result.standardOutput.split(separator: "\n").compactMap {
             try? JSONSerialization.jsonObject(with: Data($0.utf8)) as? [String: Any]
         }
-        if events.isEmpty { Issue.record("it said nothing, and on standard error: \(result.standardError)") }
-        return Ended(status: result.terminationStatus, events: events)
+        if events.isEmpty { Issue.record("the example printed no events; standard error: \(result.standardError)") }
+        return Outcome(status: result.terminationStatus, events: events)
     }
 
-    /// Runs `body` while it serves, with its first event, and ends it as Ctrl-C does.
+    /// Starts the example, runs `body` with the addresses from its first event, and then stops it with SIGINT.
     func serving<R: Sendable>(
         _ arguments: [String], _ body: @escaping @Sendable (_ addresses: [String]) async throws -> R
     ) async throws -> R {
@@ -59,7 +59,7 @@ struct Example {
                 result = try await body(opened.pages ?? opened.instances ?? [])
                 try execution.send(signal: .interrupt)
             }
-            guard let result else { throw Silent() }
+            guard let result else { throw ExitedEarly() }
             return result
         }
         #expect(result.terminationStatus == .exited(130))
@@ -71,6 +71,6 @@ struct Example {
         var instances: [String]?
     }
 
-    /// It ended before it served.
-    struct Silent: Error {}
+    /// The example exited before it started serving.
+    struct ExitedEarly: Error {}
 }

@@ -1,9 +1,10 @@
 import Subprocess
 import Testing
 
-/// Each example with the lock and without, by what it says itself. One after the other: each keeps the machine busy.
+/// Runs each example with and without locking, and checks the result that it reports. The tests are serialized because
+/// each one keeps the machine busy.
 @Suite(.serialized) struct ExampleTests {
-    @Test func aFlashSaleSellsWhatThereIs() async throws {
+    @Test func flashSaleSellsExactlyItsStock() async throws {
         let sale = try await Example("flash-sale").run("load", "--buyers", "400", "--pieces", "100", "--port", "0")
         #expect(sale.status == .exited(0))
         #expect(sale.number("sold") == 100)
@@ -12,7 +13,7 @@ import Testing
         #expect(sale.events.filter { $0["event"] as? String == "mishap" }.count == 3)
     }
 
-    @Test func withoutTheLockItOversells() async throws {
+    @Test func flashSaleOversellsWithoutLock() async throws {
         let sale = try await Example("flash-sale").run(
             "load", "--buyers", "400", "--pieces", "100", "--port", "0", "--without-lock", "--no-faults")
         #expect(sale.status == .exited(1))
@@ -26,31 +27,31 @@ import Testing
         #expect((payments.number("belowZero") == 0) == !withoutLocks)
     }
 
-    @Test(arguments: [false, true]) func theReportIsComputedOnce(withoutLock: Bool) async throws {
+    @Test(arguments: [false, true]) func reportIsComputedOnceOnlyWithLock(withoutLock: Bool) async throws {
         let report = try await Example("nightly-report").run(withoutLock ? ["--without-lock"] : [])
         #expect(report.status == .exited(withoutLock ? 1 : 0))
         let computed = try #require(report.number("computed"))
         #expect(withoutLock ? computed > 1 : computed == 1)
     }
 
-    @Test(arguments: [[], ["--stale"], ["--without-lock"]]) func aCacheIsComputedOnceAtATime(options: [String])
+    @Test(arguments: [[], ["--stale"], ["--without-lock"]]) func cacheStampedeOccursOnlyWithoutLock(options: [String])
         async throws
     {
         let cache = try await Example("nightly-report").run(["cache", "--seconds", "3"] + options)
         #expect(cache.status == .exited(0))
         let computed = try #require(cache.number("computed"))
-        // It lives for a second, and takes a third of one to compute.
+        // The value is valid for one second and takes 0.3 s to compute.
         #expect(options == ["--without-lock"] ? computed > 50 : (1...4).contains(computed))
     }
 
-    @Test(arguments: [false, true]) func eachRowIsDoneOnce(withoutClaims: Bool) async throws {
+    @Test(arguments: [false, true]) func rowsAreProcessedOnceOnlyWithClaims(withoutClaims: Bool) async throws {
         let rows = try await Example("row-workers").run(
             ["--rows", "1000"] + (withoutClaims ? ["--without-claims"] : []))
         #expect(rows.status == .exited(withoutClaims ? 1 : 0))
         #expect((rows.number("doneTwice") == 0) == !withoutClaims)
     }
 
-    @Test func oneIsWokenOrAll() async throws {
+    @Test func watchingPredecessorAvoidsHerdEffect() async throws {
         let herd = try await Example("herd").run("--waiters", "30")
         #expect(herd.status == .exited(0))
         let wakeUps = herd.events.map { ($0["atEachRelease"] as? [Int] ?? []).reduce(0, +) }

@@ -1,5 +1,5 @@
 import Foundation
-import Stage
+import ExampleSupport
 import Testing
 
 @testable import flash_sale
@@ -7,9 +7,10 @@ import Testing
 @Suite struct FlashSaleStoreTests {
     @Test func expiredReservationCountsAsAvailableBeforeTheNextBuyerArrives() async throws {
         // The store does not connect to the servers.
-        try await Place.with(servers: "localhost:2181") { place in
-            try Store.prepare(Sale(place: place, pieces: 3, shelves: 1, usesLock: false, check: 0, reservation: 1))
-            let store = Store(database: try place.openDatabase())
+        try await Place.with(servers: "localhost:2181") { environment in
+            try Store.prepare(
+                Sale(place: environment, pieces: 3, shelves: 1, usesLock: false, check: 0, reservation: 1))
+            let store = Store(database: try environment.openDatabase())
             for (key, seconds, left) in [("expired", -1.0, 2), ("current", 3600, 1)] {
                 let order = Store.Order(
                     key: key, buyer: "Ann", shelf: 0, instance: 1, state: .reserved,

@@ -1,6 +1,6 @@
 import Foundation
 import NIOHTTP1
-import Stage
+import ExampleSupport
 import Subprocess
 import Testing
 import ZooKeeper
@@ -63,9 +63,9 @@ import ZooKeeperTestKit
     }
 
     private func abandonLongPoll(
-        of ticket: ServiceAPI.Ticket, at owner: ServiceInstance, through entrance: ServiceInstance
+        of ticket: ServiceAPI.Ticket, at owner: ServiceInstance, through frontend: ServiceInstance
     ) async throws {
-        let poll = Task { try await entrance.api.send(.GET, ticket, wait: 60) }
+        let poll = Task { try await frontend.api.send(.GET, ticket, wait: 60) }
         try await owner.api.until(polls: 1)
         poll.cancel()
         try await owner.api.until(polls: 0)
@@ -138,8 +138,8 @@ import ZooKeeperTestKit
     }
 
     @Test func defaultSessionTimeoutsAreFourTicksOfAStockServer() async throws {
-        let place = try await Place.with(servers: "localhost:2181") { $0 }
-        #expect(place.sessionTimeout >= .seconds(3) * 4)
-        #expect(Settings(servers: place.servers, host: "", port: 0).sessionTimeout >= .seconds(3) * 4)
+        let environment = try await Place.with(servers: "localhost:2181") { $0 }
+        #expect(environment.sessionTimeout >= .seconds(3) * 4)
+        #expect(Settings(servers: environment.servers, host: "", port: 0).sessionTimeout >= .seconds(3) * 4)
     }
 }

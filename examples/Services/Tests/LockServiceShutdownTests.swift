@@ -13,11 +13,11 @@ import ZooKeeperTestKit
         try await ServiceInstance.withTwo(sessionTimeout: .seconds(6)) { first, second in
             let holder = try await first.api.claim("deploy")
             let waiter = try await second.api.claim("deploy")
-            let asked = ContinuousClock.now
+            let requested = ContinuousClock.now
             let promised = try #require(try await first.api.untilHeld(holder).certainFor)
             if isCancelled { first.running.cancel() } else { await first.group.triggerGracefulShutdown() }
             try await second.api.untilHeld(waiter)
-            #expect(ContinuousClock.now - asked >= .seconds(promised))
+            #expect(ContinuousClock.now - requested >= .seconds(promised))
             _ = await first.running.result
             #expect(first.log.lines.contains { $0.contains("lock lost") && $0.contains("lock=deploy") })
         }
@@ -29,14 +29,14 @@ import ZooKeeperTestKit
             let local = try await first.api.claim("deploy")
             let remote = try await second.api.claim("deploy")
             let promised = try #require(try await first.api.untilHeld(holder).certainFor)
-            let answered = ContinuousClock.now
+            let responded = ContinuousClock.now
             await first.group.triggerGracefulShutdown()
             try await first.api.untilShuttingDown()
 
             #expect(try await first.api.send(.GET, local).status == 410)
             #expect(try await first.api.send(.POST, "/v1/locks/other/claims", body: "{}").status == 410)
             for api in [first.api, second.api] {
-                let left = promised - (ContinuousClock.now - answered) / .seconds(1)
+                let left = promised - (ContinuousClock.now - responded) / .seconds(1)
                 let claim = try #require(try await api.send(.GET, holder).claim)
                 #expect(claim.state == .held && claim.shuttingDown == true)
                 #expect(claim.renewWithin <= left && claim.certainFor ?? 0 > 0)
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
             #expect(try await second.api.send(.DELETE, holder).status == 204)
             try await second.api.untilHeld(remote)
             try await first.running.value
-            #expect(ContinuousClock.now - answered < .seconds(promised))
+            #expect(ContinuousClock.now - responded < .seconds(promised))
         }
     }
 
@@ -54,13 +54,13 @@ import ZooKeeperTestKit
         try await ServiceInstance.withTwo { first, second in
             _ = try await second.api.claim("deploy")
             let waiter = try await second.api.claim("deploy")
-            let asked = ContinuousClock.now
+            let requested = ContinuousClock.now
             async let reply = first.api.send(.GET, waiter, wait: 60)
             try await second.api.until(polls: 1)
             await first.group.triggerGracefulShutdown()
             #expect(try await reply.claim?.state == .waiting)
             try await first.running.value
-            #expect(ContinuousClock.now - asked < .seconds(60))
+            #expect(ContinuousClock.now - requested < .seconds(60))
         }
     }
 

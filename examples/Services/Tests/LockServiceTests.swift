@@ -6,9 +6,9 @@ import Subprocess
 import SystemPackage
 import Testing
 
-/// What the lock service says to requests of all kinds.
+/// Tests the lock service's responses to valid and invalid requests.
 @Suite(.serialized) struct LockServiceTests {
-    private struct Answer: Decodable {
+    private struct Body: Decodable {
         struct Problem: Decodable { var message: String }
         var claim: String?
         var secret: String?
@@ -17,67 +17,68 @@ import Testing
         var error: Problem?
     }
 
-    private static func ask(
+    private static func send(
         _ method: HTTPMethod, _ url: String, secret: String? = nil, body: String? = nil
-    ) async throws -> (status: Int, answer: Answer?) {
+    ) async throws -> (status: Int, decoded: Body?) {
         var request = HTTPClientRequest(url: url)
         request.method = method
         if let secret { request.headers.add(name: "Claim-Secret", value: secret) }
         if let body { request.body = .bytes(ByteBuffer(string: body)) }
         let response = try await HTTPClient.shared.execute(request, timeout: .seconds(30))
         let bytes = try await response.body.collect(upTo: 100_000)
-        return (Int(response.status.code), try? JSONDecoder().decode(Answer.self, from: Data(bytes.readableBytesView)))
+        return (Int(response.status.code), try? JSONDecoder().decode(Body.self, from: Data(bytes.readableBytesView)))
     }
 
-    @Test func aClaimIsItsClientsAlone() async throws {
+    @Test func claimRequiresItsSecretAndExpiresWithoutRenewal() async throws {
         try await Example("lock-service").serving(["--port", "0"]) { instances in
             let locks = instances.map { $0 + "/v1/locks/tea" }
-            var first = try await Self.ask(.POST, locks[0] + "/claims", body: #"{"owner": "Ann", "lifetime": 1}"#)
+            var first = try await Self.send(.POST, locks[0] + "/claims", body: #"{"owner": "Ann", "lifetime": 1}"#)
             #expect(first.status == 201)
-            let claim = try #require(first.answer?.claim)
-            let secret = try #require(first.answer?.secret)
-            // The answer does not wait long for the lock, and a busy machine may need longer for the first one.
-            if first.answer?.state == "waiting" {
-                first = try await Self.ask(.GET, locks[0] + "/claims/\(claim)?wait=20", secret: secret)
+            let claim = try #require(first.decoded?.claim)
+            let secret = try #require(first.decoded?.secret)
+            // The request waits only briefly for the lock, and the first grant may take longer on a busy machine.
+            if first.decoded?.state == "waiting" {
+                first = try await Self.send(.GET, locks[0] + "/claims/\(claim)?wait=20", secret: secret)
             }
-            #expect(first.answer?.state == "held")
-            #expect(first.answer?.certainFor ?? 9 <= 1)
+            #expect(first.decoded?.state == "held")
+            #expect(first.decoded?.certainFor ?? 9 <= 1)
 
-            // Any instance answers, and only to the client.
+            // Any instance serves the claim, but only to a client that has the secret.
             let other = locks[1] + "/claims/" + claim
-            #expect(try await Self.ask(.GET, other, secret: secret).answer?.state == "held")
-            #expect(try await Self.ask(.DELETE, other, secret: "guessed").status == 403)
-            #expect(try await Self.ask(.DELETE, other).status == 400)
+            #expect(try await Self.send(.GET, other, secret: secret).decoded?.state == "held")
+            #expect(try await Self.send(.DELETE, other, secret: "guessed").status == 403)
+            #expect(try await Self.send(.DELETE, other).status == 400)
 
-            // The next one gets it when the first one does not renew, who then hears of it.
-            let next = try await Self.ask(.POST, locks[1] + "/claims", body: "{}")
-            #expect(next.answer?.state == "waiting")
-            let nextClaim = try #require(next.answer?.claim)
-            let held = try await Self.ask(.GET, locks[0] + "/claims/\(nextClaim)?wait=20", secret: next.answer?.secret)
-            #expect(held.answer?.state == "held")
-            let late = try await Self.ask(.GET, other, secret: secret)
+            // When the holder fails to renew, the next waiter gets the lock and the previous holder receives 410.
+            let next = try await Self.send(.POST, locks[1] + "/claims", body: "{}")
+            #expect(next.decoded?.state == "waiting")
+            let nextClaim = try #require(next.decoded?.claim)
+            let held = try await Self.send(
+                .GET, locks[0] + "/claims/\(nextClaim)?wait=20", secret: next.decoded?.secret)
+            #expect(held.decoded?.state == "held")
+            let late = try await Self.send(.GET, other, secret: secret)
             #expect(late.status == 410)
-            #expect(late.answer?.error?.message.contains("not renewed") == true)
+            #expect(late.decoded?.error?.message.contains("not renewed") == true)
         }
     }
 
-    /// A proxy has given up a request, say, and the client asks again.
-    @Test func whoAsksAgainKeepsItsPlace() async throws {
+    /// A client may repeat a long poll, for example after a proxy has timed out the first one.
+    @Test func overlappingLongPollsKeepClaimAlive() async throws {
         try await Example("lock-service").serving(["--port", "0", "--instances", "1"]) { instances in
             let claims = (instances.first ?? "") + "/v1/locks/tea/claims"
-            let holder = try await Self.ask(.POST, claims, body: #"{"lifetime": 60}"#)
-            #expect(holder.answer?.state == "held")
-            let next = try await Self.ask(.POST, claims, body: #"{"lifetime": 2}"#)
-            let claim = claims + "/" + (try #require(next.answer?.claim))
-            let secret = next.answer?.secret
-            async let first = Self.ask(.GET, claim + "?wait=1", secret: secret)
-            async let second = Self.ask(.GET, claim + "?wait=5", secret: secret)
-            let answers = try await [first, second]
-            #expect(answers.map(\.status) == [200, 200])
+            let holder = try await Self.send(.POST, claims, body: #"{"lifetime": 60}"#)
+            #expect(holder.decoded?.state == "held")
+            let next = try await Self.send(.POST, claims, body: #"{"lifetime": 2}"#)
+            let claim = claims + "/" + (try #require(next.decoded?.claim))
+            let secret = next.decoded?.secret
+            async let first = Self.send(.GET, claim + "?wait=1", secret: secret)
+            async let second = Self.send(.GET, claim + "?wait=5", secret: secret)
+            let responses = try await [first, second]
+            #expect(responses.map(\.status) == [200, 200])
         }
     }
 
-    @Test func oddRequestsGetASentence() async throws {
+    @Test func invalidRequestsGetStatusAndErrorMessage() async throws {
         try await Example("lock-service").serving(["--port", "0", "--instances", "1"]) { instances in
             let locks = (instances.first ?? "") + "/v1/locks/"
             let requests: [(HTTPMethod, String, String?, Int)] = [
@@ -91,14 +92,14 @@ import Testing
                 (.GET, "tea/claims/nobody.knows", nil, 400),
             ]
             for (method, path, body, status) in requests {
-                let answer = try await Self.ask(method, locks + path, body: body)
-                #expect(answer.status == status, "\(method) \(path)")
-                #expect(answer.answer?.error?.message.isEmpty == false, "\(method) \(path)")
+                let response = try await Self.send(method, locks + path, body: body)
+                #expect(response.status == status, "\(method) \(path)")
+                #expect(response.decoded?.error?.message.isEmpty == false, "\(method) \(path)")
             }
         }
     }
 
-    @Test func theClientInPythonCountsRight() async throws {
+    @Test func pythonClientsIncrementCounterWithoutLostUpdates() async throws {
         let folder = FileManager.default.temporaryDirectory.appending(path: "lock-service-\(UUID())")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
@@ -142,12 +143,12 @@ import Testing
     private static let isInstalled = FileManager.default.isExecutableFile(atPath: schemathesis.path)
 
     @Test(.enabled(if: isInstalled, "not installed: schemathesis. Run zk-config/setup --examples"))
-    func itIsAsItsDescriptionSays() async throws {
+    func serviceConformsToOpenAPIDocument() async throws {
         try await Example("lock-service").serving(["--port", "0", "--instances", "1"]) { instances in
             let result = try await Subprocess.run(
                 .path(FilePath(Self.schemathesis.path)),
                 arguments: ["run", (instances.first ?? "") + "/openapi.yaml", "--max-examples", "30", "--seed", "1"],
-                // It leaves a folder behind where it runs.
+                // Schemathesis creates a directory in its working directory.
                 workingDirectory: FilePath(FileManager.default.temporaryDirectory.path),
                 output: .string(limit: 1_000_000), error: .string(limit: 1_000_000))
             #expect(result.terminationStatus == .exited(0), "\(result.standardOutput)")

@@ -7,14 +7,14 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// The page of the flash sale, in a browser.
+/// Tests the flash sale's web page in a browser.
 @Suite(.serialized, .enabled(if: Browser.isInstalled, "not installed: chromium-driver. Run zk-config/setup --examples"))
 struct PageTests {
     private static let names = ["Ann", "<img src=x onerror=alert(1)>", "\u{202E}Bob\"'&amp;", "Ümit 🦊"]
 
-    @Test func itShowsTheQueueAsZooKeeperHasIt() async throws {
+    @Test func pageShowsSameQueueAsZooKeeper() async throws {
         try await TestServer.with { server in
-            // Each buyer is checked for so long that the queue stands still.
+            // Checking a buyer takes so long that the queue does not move during the test.
             let arguments = [
                 "--servers", server.connectString, "--port", "0", "--instances", "1", "--shelves", "1", "--check", "60",
             ]
@@ -44,7 +44,7 @@ struct PageTests {
             #expect(shown == queue.entries.map { "\($0.node.name) \($0.owner?.label ?? "")" }.joined(separator: "\n"))
             #expect(Set(queue.entries.compactMap { $0.owner?.label }) == Set(names))
         }
-        // What a buyer typed is text.
+        // Buyers' names must be rendered as text, not as HTML.
         #expect(try await browser.evaluate("return document.images.length") == "0")
     }
 
@@ -69,7 +69,7 @@ struct PageTests {
         }
     }
 
-    @Test func itComesBackWhenTheShopDoes() async throws {
+    @Test func pageReconnectsAfterShopRestarts() async throws {
         try await TestServer.with { server in
             let arguments = ["--servers", server.connectString, "--port", "18081", "--instances", "1"]
             let shop = try Example("flash-sale")

@@ -92,7 +92,7 @@ struct ServiceInstance: Sendable {
     }
 }
 
-/// Polls a state that no event announces.
+/// Polls until `condition` is true, for state changes that produce no event.
 func eventually(_ what: String, _ condition: () async throws -> Bool) async throws {
     let deadline = ContinuousClock.now + .seconds(30)
     while try await !condition() {

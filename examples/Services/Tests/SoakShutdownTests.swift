@@ -1,6 +1,6 @@
 import Foundation
 import Logging
-import Stage
+import ExampleSupport
 import Testing
 import ZooKeeper
 import ZooKeeperFaultKit
@@ -12,19 +12,19 @@ import ZooKeeperTestKit
 @Suite(.timeLimit(.minutes(2))) struct SoakShutdownTests {
     @Test(arguments: Shutdown.Kind.allCases, [false, true])
     func checkerReportsAnOverlapOnlyIfTheClientClosesEarly(kind: Shutdown.Kind, closesEarly: Bool) async throws {
-        try await Place.with(servers: MemoryEnsemble.configuration.servers) { place in
-            var place = place
-            place.sessionTimeout = .seconds(60)
+        try await Place.with(servers: MemoryEnsemble.configuration.servers) { environment in
+            var environment = environment
+            environment.sessionTimeout = .seconds(60)
             let ensemble = MemoryEnsemble(tickTime: .seconds(3))
-            var configuration = place.configuration("soak")
+            var configuration = environment.configuration("soak")
             configuration.logger.logLevel = .critical
-            try Ledger(place, nil).prepare()
-            let directory = URL(filePath: place.database).deletingLastPathComponent().path
+            try Ledger(environment, nil).prepare()
+            let directory = URL(filePath: environment.database).deletingLastPathComponent().path
             let start = ContinuousClock.now
 
             func startWorker(_ number: Int, windDown: Duration) async throws -> (Shutdown.Kind) async throws -> Void {
                 let assignment = WorkerAssignment(
-                    place: place, number: number, seed: 1, start: start, end: start + .seconds(100),
+                    place: environment, number: number, seed: 1, start: start, end: start + .seconds(100),
                     omission: closesEarly ? .shutdown : nil, directory: directory, holdLength: .seconds(2),
                     windDown: windDown)
                 let worker = try Worker(assignment, client: try await ensemble.connect(configuration))
@@ -51,14 +51,14 @@ import ZooKeeperTestKit
             try await until(worker: 2, writes: "\(Paths.turns) granted")
             try await stopSecond(.cancelled)
 
-            var judge = Judge(start: start)
-            try judge.read(directory, kills: [:])
-            let overlaps = judge.paths.flatMap { judge.verdict(on: $0)?.violations ?? [] }.filter {
+            var checker = Judge(start: start)
+            try checker.read(directory, kills: [:])
+            let overlaps = checker.paths.flatMap { checker.verdict(on: $0)?.violations ?? [] }.filter {
                 $0.rule == .overlap
             }
-            #expect(judge.holdersInShutdown.contains { $0.key.name.hasPrefix("1-") && $0.value == kind })
+            #expect(checker.holdersInShutdown.contains { $0.key.name.hasPrefix("1-") && $0.value == kind })
             if closesEarly {
-                #expect(overlaps.contains { judge.shutdown(during: $0) == kind })
+                #expect(overlaps.contains { checker.shutdown(during: $0) == kind })
             } else {
                 #expect(overlaps.isEmpty)
             }

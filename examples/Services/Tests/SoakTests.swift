@@ -3,7 +3,7 @@ import Subprocess
 import Testing
 
 extension ExampleTests {
-    @Test func nothingIsWrongForAMinute() async throws {
+    @Test func oneMinuteSoakFindsNoViolations() async throws {
         let soak = try await Example("soak").run("--minutes", "1")
         #expect(soak.status == .exited(0), "\(soak.verdict)")
         #expect(soak.number("grants") ?? 0 > 500)
@@ -13,7 +13,7 @@ extension ExampleTests {
         #expect(soak.number("holdersInShutdown") ?? 0 > 0)
     }
 
-    @Test(arguments: ["order", "writers"]) func aRuleThatIsLeftOutIsNoticed(rule: String) async throws {
+    @Test(arguments: ["order", "writers"]) func soakDetectsDisabledSafetyRule(rule: String) async throws {
         let soak = try await Example("soak").run("--minutes", "0.3", "--leave-out", rule, "--faults", "kill-worker")
         #expect(soak.status == .exited(1))
         let violations = soak.verdict["violations"] as? [String] ?? []

@@ -4,15 +4,15 @@ import Hummingbird
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A claim as its client sees it.
+/// The JSON representation of a claim.
 struct ClaimAnswer: Codable, Sendable {
     enum State: String, Codable { case waiting, held }
 
     var claim: String
     var state: State
-    /// How many are ahead, as far as is known.
+    /// The number of contenders ahead in the queue, if known.
     var ahead: Int?
-    /// By which what the lock protects refuses a former holder.
+    /// The fencing token, which lets the protected resource reject a stale holder.
     var token: Int64?
     /// Seconds until the claim ends unless it is renewed.
     var renewWithin: Double
@@ -21,7 +21,7 @@ struct ClaimAnswer: Codable, Sendable {
     var certainFor: Double?
     /// Present if the instance is shutting down, so that the claim ends after ``certainFor``.
     var shuttingDown: Bool?
-    /// Only in the answer to the request that made the claim.
+    /// Present only in the response to the request that created the claim.
     var secret: String?
 
     init(_ claim: Claim, withSecret: Bool = false) {
@@ -39,7 +39,7 @@ struct ClaimAnswer: Codable, Sendable {
     }
 }
 
-/// A lock as anybody may see it.
+/// The JSON representation of a lock, which contains no secrets.
 struct LockAnswer: Codable, Sendable {
     struct Holder: Codable, Sendable {
         var owner: String
@@ -58,7 +58,7 @@ struct LockAnswer: Codable, Sendable {
 }
 
 extension ClaimDesk.Refusal {
-    /// The status and a sentence for the client.
+    /// The HTTP status and message for this error.
     var httpError: HTTPError {
         switch self {
         case .unknown:
@@ -68,23 +68,26 @@ extension ClaimDesk.Refusal {
                     "no such claim on this lock, or it ended more than five minutes ago: check the lock name in the URL"
             )
         case .wrongSecret:
-            HTTPError(.forbidden, message: "this claim has another secret: send the one that came with it")
+            HTTPError(
+                .forbidden, message: "wrong Claim-Secret: send the secret that was returned when the claim was created")
         case .tooMany(let what):
-            HTTPError(.tooManyRequests, headers: [.retryAfter: "5"], message: "\(what): no more at the same time")
-        case .over(let end): HTTPError(.gone, message: end.sentence)
+            HTTPError(
+                .tooManyRequests, headers: [.retryAfter: "5"], message: "claim limit reached (\(what)): retry later")
+        case .over(let end): HTTPError(.gone, message: end.message)
         }
     }
 }
 
 extension Claim.End {
-    fileprivate var sentence: String {
+    fileprivate var message: String {
         switch self {
         case .released: "released by its client"
-        case .notRenewed: "not renewed in time: somebody else may hold the lock"
-        case .lost: "lost: the service had no ZooKeeper for too long, and somebody else may hold the lock"
-        case .shutDown: "the instance that had it shuts down: claim the lock again"
+        case .notRenewed: "not renewed in time: another client may hold the lock"
+        case .lost:
+            "lost: the service was disconnected from ZooKeeper for too long, and another client may hold the lock"
+        case .shutDown: "the instance that owns the claim is shutting down: claim the lock again"
         case .disconnected: "the client disconnected while it waited for the lock: claim the lock again"
-        case .refused: "ZooKeeper refused it: claim the lock again"
+        case .refused: "ZooKeeper rejected the request: claim the lock again"
         }
     }
 }

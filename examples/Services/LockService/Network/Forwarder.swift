@@ -6,7 +6,7 @@ import NIOHTTP1
 import ServiceLifecycle
 import ZooKeeper
 
-/// Passes requests on to the instance that has the claim, so that clients may ask any of them.
+/// Forwards a request to the instance that owns the claim, so that clients can contact any instance.
 struct Forwarder: Sendable {
     var store: LockStore
     var instance: String
@@ -14,13 +14,14 @@ struct Forwarder: Sendable {
     /// Cancelling the task closes the connection to the other instance, which is how it learns of a client's disconnect.
     func forward(_ request: Request, to other: String, isLongPoll: Bool) async throws -> Response {
         guard isName(other) else { throw ClaimDesk.Refusal.unknown }
-        // Somebody who advertises this instance's address, or had it until a moment ago.
+        // Never forward twice. This request reached the wrong instance, because the claim's owner advertises this
+        // instance's address or used it until recently.
         guard request.headers[.forwardedBy] == nil else { throw unreachable }
         guard let address = try await store.address(of: other) else {
             throw HTTPError(
                 .notFound,
                 message:
-                    "no such claim: if there was one, the instance that had it is gone, and others get the lock; claim it again"
+                    "no such claim: if there was one, its instance has stopped and the lock passes to other clients; claim it again"
             )
         }
         let url = address + request.uri.string
@@ -55,11 +56,12 @@ struct Forwarder: Sendable {
         }
     }
 
-    /// It may be slow, or dead for less than a session timeout.
+    /// The error for an instance that is slow, or that died less than one session timeout ago.
     private var unreachable: HTTPError {
         HTTPError(
             .badGateway, headers: [.retryAfter: "1"],
-            message: "the instance that has the claim does not answer: it may still hold the lock; ask again")
+            message:
+                "the instance that owns the claim is not responding, but may still hold the lock: retry the request")
     }
 
     private func isName(_ text: String) -> Bool { !text.isEmpty && text.utf8.count <= 40 && !text.contains("/") }

@@ -3,10 +3,10 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 
-/// What is known of a request besides its text.
+/// The per-request context.
 struct Context: RequestContext {
     var coreContext: CoreRequestContextStorage
-    /// Who has sent it; everybody is the same one where no tokens are asked for.
+    /// The authenticated user. If authentication is off, all requests share this default.
     var user = "anybody"
     /// The connection that the request arrived on.
     let channel: any Channel
@@ -16,12 +16,12 @@ struct Context: RequestContext {
         channel = source.channel
     }
 
-    /// Enough for each request that there is.
+    /// The maximum body size in bytes, which is enough for every valid request.
     var maxUploadSize: Int { 4096 }
 
     /// The name of the lock in the path.
     ///
-    /// - Throws: `HTTPError` for one that cannot be the name of a znode.
+    /// - Throws: `HTTPError` if the name is not a valid lock name.
     var lock: String {
         get throws {
             // Many HTTP clients percent-encode ":" and "@".
@@ -41,9 +41,9 @@ struct Context: RequestContext {
     }
 }
 
-/// Lets in whoever has a bearer token, and takes note of whose it is.
+/// Requires a valid bearer token, if any are configured, and records its user in the context.
 struct Gate: RouterMiddleware {
-    /// The names of the users, by their tokens.
+    /// User names, keyed by bearer token.
     var users: [String: String]
 
     @concurrent func handle(
@@ -55,7 +55,7 @@ struct Gate: RouterMiddleware {
         else {
             throw HTTPError(
                 .unauthorized, headers: [.wwwAuthenticate: "Bearer"],
-                message: "send one of the service's tokens: Authorization: Bearer ...")
+                message: "missing or invalid bearer token: send the header Authorization: Bearer <token>")
         }
         var context = context
         context.user = user
@@ -65,6 +65,6 @@ struct Gate: RouterMiddleware {
 
 extension HTTPField.Name {
     static let claimSecret = HTTPField.Name("Claim-Secret") ?? .authorization
-    /// Set by an instance that passes a request on, so that it is passed on once.
+    /// Set by an instance that forwards a request, so that the request is forwarded only once.
     static let forwardedBy = HTTPField.Name("Forwarded-By") ?? .via
 }

@@ -1,11 +1,11 @@
 import AsyncHTTPClient
 
 extension HTTPClient {
-    /// A client for requests that are answered late: none of them waits for the connection of another.
+    /// A client for long polls. Its connection limit is high enough that requests do not wait for each other.
     static let patient: HTTPClient = {
         var configuration = HTTPClient.Configuration()
         configuration.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = 10_000
-        // Whoever asks tries another instance sooner than a dead one again.
+        // Fail fast, so that the caller can try another instance instead of retrying a dead one.
         configuration.connectionPool.retryConnectionEstablishment = false
         return HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
     }()

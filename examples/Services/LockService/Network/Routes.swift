@@ -2,17 +2,17 @@ import Foundation
 import HTTPTypes
 import Hummingbird
 import NIOCore
-import Stage
+import ExampleSupport
 import ZooKeeper
 
-/// The requests that the service answers; `openapi.yaml` describes them.
+/// The service's HTTP routes, which `openapi.yaml` describes.
 struct Routes: Sendable {
     var desk: ClaimDesk
     var store: LockStore
     var figures: Figures
     var limits: ClaimDesk.Limits
     var forwarder: Forwarder
-    /// Who may come with which bearer token; empty if everybody may.
+    /// User names, keyed by bearer token. If this is empty, authentication is off.
     var users: [String: String]
 
     func router() -> Router<Context> {
@@ -41,37 +41,39 @@ struct Routes: Sendable {
         let locks = router.group("/v1/locks/:lock").add(middleware: Gate(users: users))
         locks.get { _, context in
             let lock = try context.lock
-            return try await answering { try json(.ok, LockAnswer(lock, try await store.queue(of: lock))) }
+            return try await mappingErrors { try json(.ok, LockAnswer(lock, try await store.queue(of: lock))) }
         }
         locks.post("/claims") { request, context in try await enter(request, context) }
         locks.get("/claims/:claim") { request, context in
             let wait = try seconds("wait", in: request, 0...limits.wait) ?? 0
             return try await polling(for: wait, context) {
-                try await locally(request, context, wait: wait) { key in
+                try await route(request, context, wait: wait) { key in
                     try json(.ok, ClaimAnswer(try await desk.claim(key, wait: .seconds(wait))))
                 }
             }
         }
         locks.delete("/claims/:claim") { request, context in
-            try await locally(request, context) { key in
+            try await route(request, context) { key in
                 try await desk.release(key)
                 return Response(status: .noContent)
             }
         }
-        refuseOthers("/health", "/metrics", "/openapi.yaml", "/v1/locks/:lock", than: [.get], in: router)
-        refuseOthers("/v1/locks/:lock/claims", than: [.post], in: router)
-        refuseOthers("/v1/locks/:lock/claims/:claim", than: [.get, .delete], in: router)
+        rejectMethods("/health", "/metrics", "/openapi.yaml", "/v1/locks/:lock", except: [.get], in: router)
+        rejectMethods("/v1/locks/:lock/claims", except: [.post], in: router)
+        rejectMethods("/v1/locks/:lock/claims/:claim", except: [.get, .delete], in: router)
         return router
     }
 
-    private func refuseOthers(_ paths: RouterPath..., than methods: [HTTPRequest.Method], in router: Router<Context>) {
+    private func rejectMethods(_ paths: RouterPath..., except methods: [HTTPRequest.Method], in router: Router<Context>)
+    {
         let others = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "QUERY"]
             .compactMap(HTTPRequest.Method.init(rawValue:)).filter { !methods.contains($0) }
         let allowed = methods.map(\.rawValue).joined(separator: ", ")
         for path in paths {
             for method in others {
                 router.on(path, method: method) { _, _ -> Response in
-                    throw HTTPError(.methodNotAllowed, headers: [.allow: allowed], message: "only \(allowed)")
+                    throw HTTPError(
+                        .methodNotAllowed, headers: [.allow: allowed], message: "method not allowed: use \(allowed)")
                 }
             }
         }
@@ -80,25 +82,26 @@ struct Routes: Sendable {
     private func enter(_ request: Request, _ context: Context) async throws -> Response {
         let lock = try context.lock
         let wait = try seconds("wait", in: request, 0...limits.wait) ?? 0
-        let wish: ClaimRequest
+        let body: ClaimRequest
         do {
-            wish = try await request.decode(as: ClaimRequest.self, context: context)
+            body = try await request.decode(as: ClaimRequest.self, context: context)
         } catch is NIOTooManyBytesError {
-            throw HTTPError(.contentTooLarge, message: "a body of up to \(context.maxUploadSize) bytes")
+            throw HTTPError(.contentTooLarge, message: "the body must not exceed \(context.maxUploadSize) bytes")
         }
-        let lifetime = wish.lifetime ?? 10
+        let lifetime = body.lifetime ?? 10
         guard limits.lifetime.contains(lifetime) else {
             throw HTTPError(
                 .badRequest,
-                message: "lifetime: between \(limits.lifetime.lowerBound) and \(limits.lifetime.upperBound) seconds")
+                message:
+                    "lifetime must be between \(limits.lifetime.lowerBound) and \(limits.lifetime.upperBound) seconds")
         }
-        let owner = wish.owner ?? context.user
+        let owner = body.owner ?? context.user
         guard owner.count <= 200, owner.utf8.count <= 2000 else {
-            throw HTTPError(.badRequest, message: "owner: up to 200 characters")
+            throw HTTPError(.badRequest, message: "owner must not exceed 200 characters")
         }
         return try await polling(for: wait, context) {
-            try await answering {
-                // A free lock is there in a moment, which saves the client a request.
+            try await mappingErrors {
+                // Always wait briefly. A free lock is granted within that time, which saves the client a request.
                 let claim = try await desk.enter(
                     lock, owner: owner, user: context.user, lifetime: .seconds(lifetime), wait: .seconds(max(wait, 0.2))
                 )
@@ -116,9 +119,9 @@ struct Routes: Sendable {
         return try await DisconnectDetector.cancelOnDisconnect(of: context.channel, respond)
     }
 
-    /// Answers for a claim of this instance, and has others answer for theirs.
-    private func locally(
-        _ request: Request, _ context: Context, wait: Double = 0, _ answer: (Claim.Key) async throws -> Response
+    /// Calls `respond` if this instance owns the claim. Otherwise it forwards the request to the owner.
+    private func route(
+        _ request: Request, _ context: Context, wait: Double = 0, _ respond: (Claim.Key) async throws -> Response
     ) async throws -> Response {
         let lock = try context.lock
         let id = try context.parameters.require("claim")
@@ -127,17 +130,17 @@ struct Routes: Sendable {
                 .badRequest, message: "the header Claim-Secret is missing: send the secret that came with the claim")
         }
         let instance = id.prefix { $0 != "." }
-        return try await answering {
-            if instance == desk.instance { return try await answer(Claim.Key(lock: lock, id: id, secret: secret)) }
+        return try await mappingErrors {
+            if instance == desk.instance { return try await respond(Claim.Key(lock: lock, id: id, secret: secret)) }
             return try await forwarder.forward(request, to: String(instance), isLongPoll: wait > 0)
         }
     }
 
-    private func answering(_ body: () async throws -> Response) async throws -> Response {
+    private func mappingErrors(_ body: () async throws -> Response) async throws -> Response {
         do {
             return try await body()
-        } catch let refusal as ClaimDesk.Refusal {
-            throw refusal.httpError
+        } catch let error as ClaimDesk.Refusal {
+            throw error.httpError
         } catch let error as ZooKeeperError {
             throw HTTPError(.serviceUnavailable, headers: [.retryAfter: "1"], message: "\(error)")
         }
@@ -150,7 +153,7 @@ struct Routes: Sendable {
         }
         guard let seconds = Double(text), range.contains(seconds) else {
             throw HTTPError(
-                .badRequest, message: "\(name): between \(range.lowerBound) and \(range.upperBound) seconds")
+                .badRequest, message: "\(name) must be between \(range.lowerBound) and \(range.upperBound) seconds")
         }
         return seconds
     }

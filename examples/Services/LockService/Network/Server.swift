@@ -19,10 +19,10 @@ struct Server: Sendable {
     /// - Parameter onStart: Called with the port once the server accepts connections.
     func run(until signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
         let name = String(UUID().uuidString.lowercased().prefix(8))
-        let (store, figures) = (LockStore(client: client), Figures())
-        let desk = ClaimDesk(instance: name, store: store, limits: settings.limits, figures: figures, logger: logger)
+        let (store, metrics) = (LockStore(client: client), Figures())
+        let manager = ClaimDesk(instance: name, store: store, limits: settings.limits, figures: metrics, logger: logger)
         let routes = Routes(
-            desk: desk, store: store, figures: figures, limits: settings.limits,
+            desk: manager, store: store, figures: metrics, limits: settings.limits,
             forwarder: Forwarder(store: store, instance: name), users: settings.users)
         var errors = logger
         errors.logLevel = .error
@@ -38,8 +38,8 @@ struct Server: Sendable {
             logger: errors
         )
         // Services shut down in reverse order, so holders can still reach the HTTP server to release their locks. The
-        // client is not in the group, because a cancelled group would end its session before the desk has finished.
-        let group = ServiceGroup(services: [application, desk], gracefulShutdownSignals: signals, logger: errors)
+        // client is not in the group, because a cancelled group would end its session before all claims have ended.
+        let group = ServiceGroup(services: [application, manager], gracefulShutdownSignals: signals, logger: errors)
         do {
             try await group.run()
         } catch {

@@ -1,13 +1,13 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The locks and the instances, as ZooKeeper has them. Nothing else in this program knows of ZooKeeper's paths.
+/// Stores the locks and the registry of instances in ZooKeeper. No other type in the service knows the znode paths.
 struct LockStore: Sendable {
     let client: ZooKeeperClient
 
-    /// Waits for the lock.
+    /// Waits for the lock and returns its lease.
     ///
-    /// - Parameter onPosition: Called with the number of those ahead, whenever it may have changed.
+    /// - Parameter onPosition: Called with the number of contenders ahead whenever that may have changed.
     func acquire(
         _ name: String, owner: String, onPosition: @escaping @Sendable (Int) -> Void
     ) async throws(LockError) -> Lease {
@@ -18,7 +18,7 @@ struct LockStore: Sendable {
         return try await lock.acquire { onPosition($0.ahead) }
     }
 
-    /// Returns who holds the lock, and who waits.
+    /// Returns the lock's holder and waiters.
     func queue(of lock: String) async throws(ZooKeeperError) -> QueueSnapshot {
         try await client.queue(of: try NodePath(path(lock)))
     }
@@ -27,17 +27,17 @@ struct LockStore: Sendable {
 
     // MARK: Instances
 
-    /// Keeps the address of this instance where the others find it, for as long as it has a session.
+    /// Registers this instance's address in an ephemeral znode, and registers it again after each reconnection.
     func announce(_ instance: String, at address: String) async {
         for await state in client.states where state == .connected {
             guard let path = try? NodePath("/lock-service/instances/\(instance)") else { return }
-            // After an error there is another session or connection, which comes here, too.
+            // Ignore errors, because the loop runs again for the next connection or session.
             _ = try? await client.ensureExists(path.parent ?? .root)
             _ = try? await client.create(path, data: Array(address.utf8), mode: .ephemeral)
         }
     }
 
-    /// Returns the address of another instance; `nil` if it is gone.
+    /// Returns the address of another instance, or `nil` if it is not registered.
     func address(of instance: String) async throws(ZooKeeperError) -> String? {
         let path = try NodePath("/lock-service/instances").appending(instance)
         return try await client.getIfExists(path).map { String(decoding: $0.data, as: UTF8.self) }

@@ -2,26 +2,26 @@ public import ArgumentParser
 import Foundation
 import ZooKeeperTestKit
 
-/// Where an example runs: the servers and the database that all its processes share.
+/// The ZooKeeper servers and the database that all processes of an example share.
 public struct Place: Codable, Sendable {
-    /// The ZooKeeper servers, as a client names them.
+    /// The ZooKeeper connect string.
     public var servers: String
     /// The SQLite file.
     public var database: String
-    /// Whether the servers are new, so that their tokens begin anew, too.
+    /// Whether the servers were started for this run, in which case fencing tokens start again from a low value.
     public var hasNewServers: Bool
-    /// How long after a crash the servers give a lock to the next one.
+    /// The session timeout, which determines how long a crashed process keeps its locks.
     public var sessionTimeout: Duration
 
     /// The session timeout for servers whose tick is unknown. A session timeout must be at least four ticks, and a
     /// server without a `tickTime` setting has ticks of 3 s.
     public static let defaultSessionTimeout = Duration.seconds(12)
 
-    /// Runs `body` with servers that are up and a directory for the database, and removes afterwards what was made for it.
+    /// Runs `body` with running servers and a database path, and then removes any temporary server and files.
     ///
     /// - Parameters:
-    ///   - servers: Servers of somebody's own; `nil` for one that is thrown away.
-    ///   - database: The same for the SQLite file.
+    ///   - servers: The connect string of existing servers, or `nil` to start a temporary server.
+    ///   - database: The path of the SQLite file, or `nil` to use a temporary file.
     public static func with<R: Sendable>(
         servers: String?, database: String? = nil, _ body: (Place) async throws -> R
     ) async throws -> R {
@@ -34,27 +34,27 @@ public struct Place: Codable, Sendable {
                 Place(servers: servers, database: file, hasNewServers: false, sessionTimeout: defaultSessionTimeout))
         }
         return try await TestServer.with { server in
-            // Short, so that nobody waits long for the locks of a process that was killed.
-            let place = Place(
+            // Use a short timeout so that the locks of a killed process are released quickly.
+            let environment = Place(
                 servers: server.connectString, database: file, hasNewServers: true, sessionTimeout: server.tickTime * 6)
-            return try await body(place)
+            return try await body(environment)
         }
     }
 }
 
-/// `--servers` and `--database`.
+/// The `--servers` and `--database` options.
 public struct PlaceOptions: ParsableArguments, Sendable {
-    @Option(help: "ZooKeeper servers of your own, such as localhost:2181. (default: one that is thrown away)")
+    @Option(help: "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)")
     public var servers: String?
 
     @Option(
         help:
-            "A new SQLite file, which keeps what happened, or that of the last run. (default: one that is thrown away)")
+            "The SQLite file for the results, either new or from a previous run. (default: a temporary file)")
     public var database: String?
 
     public init() {}
 
-    /// Runs `body` at the place that was asked for; see ``Place/with(servers:database:_:)``.
+    /// Runs `body` in the environment that the options specify. See ``ExampleEnvironment/with(servers:database:_:)``.
     public func with<R: Sendable>(_ body: (Place) async throws -> R) async throws -> R {
         try await Place.with(servers: servers, database: database, body)
     }

@@ -1,16 +1,16 @@
 import Foundation
 
-/// What a process of a ``Crew`` has to know. It travels as one argument of the command line.
+/// The configuration of a child process in a ``ProcessPool``. It is passed as one command-line argument.
 public protocol Assignment: Codable, Sendable {}
 
 extension Assignment {
-    /// Reads an assignment from the argument that ``Crew`` has made of it.
+    /// Decodes an assignment from the argument that ``ProcessPool`` passed to the process.
     public init(argument: String) throws { self = try JSONDecoder().decode(Self.self, from: Data(argument.utf8)) }
 
     var argument: String { get throws { String(decoding: try JSONEncoder().encode(self), as: UTF8.self) } }
 }
 
-/// Tells something to the process that started this one, which gets it from its ``Crew``.
+/// Sends a message to the parent process, which receives it through its ``ProcessPool``.
 public func tellParent(_ message: some Encodable) throws {
     try FileHandle.standardOutput.write(contentsOf: try JSONEncoder().encode(message) + Data("\n".utf8))
 }

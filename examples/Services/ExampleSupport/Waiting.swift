@@ -1,4 +1,4 @@
-/// Returns never: waits until the task is cancelled, as by Ctrl-C or by the process that started this one.
+/// Waits until the task is cancelled, for example by Ctrl-C or by the parent process. It never returns normally.
 ///
 /// - Throws: `CancellationError`.
 public func untilCancelled() async throws {

@@ -1,8 +1,8 @@
 import Foundation
 
-/// What an example says on standard output: a line for people, or one JSON object for programs.
+/// Writes an example's events to standard output, as human-readable text or as one JSON object per line.
 public struct Report: Sendable {
-    /// Something that an example tells: its `description` for people, its fields for programs.
+    /// An event, which is printed as its `description` or encoded as JSON.
     public typealias Event = Encodable & CustomStringConvertible & Sendable
 
     private let isJSON: Bool
@@ -13,12 +13,12 @@ public struct Report: Sendable {
         canRedraw = !isJSON && isatty(STDOUT_FILENO) == 1 && getenv("TERM").map { String(cString: $0) } != "dumb"
     }
 
-    /// Writes a line.
+    /// Prints an event.
     public func tell(_ event: some Event) {
         write((canRedraw ? "\r\u{1B}[K" : "") + line(event) + "\n")
     }
 
-    /// Shows in a terminal how far something is, in place of what this showed last. Elsewhere it does nothing.
+    /// Replaces the progress line if standard output is a terminal. Otherwise it does nothing.
     public func showProgress(_ text: String) {
         if canRedraw { write("\r\u{1B}[K" + text) }
     }
@@ -32,7 +32,7 @@ public struct Report: Sendable {
     }
 
     private func write(_ text: String) {
-        // Whoever reads this may have gone; the example goes on.
+        // Keep running even if the reader has closed the pipe.
         try? FileHandle.standardOutput.write(contentsOf: Data(text.utf8))
     }
 }

@@ -1,7 +1,7 @@
 import Foundation
 import ZooKeeperLocks
 
-/// Somebody who waits for a lock or holds it, over HTTP.
+/// An HTTP client's request for a lock, which is either waiting for the lock or holding it.
 struct Claim: Sendable {
     enum State: Sendable {
         case waiting(ahead: Int?)
@@ -11,15 +11,15 @@ struct Claim: Sendable {
 
     /// Why a claim has ended.
     enum End: String, Codable, CaseIterable, Sendable {
-        /// Its client gave it back.
+        /// Its client released it.
         case released
         /// Its client did not renew it in time.
         case notRenewed
-        /// This instance has lost its servers, and with them all locks.
+        /// This instance lost its connection to ZooKeeper, and with it all locks.
         case lost
-        /// This instance shuts down.
+        /// This instance is shutting down.
         case shutDown
-        /// ZooKeeper refused.
+        /// ZooKeeper rejected the acquisition.
         case refused
         /// Its client had disconnected when its turn came, or before it received the secret.
         case disconnected
@@ -36,14 +36,14 @@ struct Claim: Sendable {
     let lock: String
     let owner: String
     let user: String
-    /// Known to the client alone, so that nobody gives back what somebody else has.
+    /// Known only to the claim's client, so that no other client can release its lock.
     let secret: String
-    /// How long the claim lives without being renewed.
+    /// How long the claim lasts without a renewal.
     let lifetime: Duration
     var state = State.waiting(ahead: nil)
-    /// The wait for the lock.
+    /// The task that acquires the lock.
     var wait: Task<Lease, any Error>?
-    /// When it ends unless it is renewed.
+    /// When the claim expires unless it is renewed.
     var due: ContinuousClock.Instant
     /// The latest end of any `certainFor` that was sent to the client; `nil` until a response says that it holds the
     /// lock. Only the client may release the lock before this instant.
@@ -52,9 +52,10 @@ struct Claim: Sendable {
     var isDisconnected = false
     /// Whether the instance is shutting down, so that the claim ends at ``promisedUntil`` even if it is renewed.
     var isShuttingDown = false
-    /// When the requests end that wait for news of the claim. Whoever waits for an answer cannot renew.
+    /// The deadlines of the claim's open long polls. They keep the claim alive, because a client that is waiting for a
+    /// response cannot renew.
     var polls: [UUID: ContinuousClock.Instant] = [:]
-    /// Those who wait for the next change.
+    /// The continuations to notify of the next state change.
     var watchers: [UUID: AsyncStream<Void>.Continuation] = [:]
 
     var isAlive: Bool { if case .over = state { false } else { true } }
@@ -65,7 +66,7 @@ struct Claim: Sendable {
     func accepts(_ secret: String) -> Bool {
         let (one, other) = (Array(self.secret.utf8), Array(secret.utf8))
         guard one.count == other.count else { return false }
-        // Takes the same time wherever the first difference is.
+        // Compare in constant time, so that the timing does not reveal where the first difference is.
         return zip(one, other).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
     }
 }

@@ -1,13 +1,13 @@
 import Foundation
 
-/// Has this process end when the one that started it does: at the end of standard input it gets SIGTERM, as if by hand.
+/// Makes this process exit when its parent does, by sending itself SIGTERM when standard input is closed.
 public func endWithParent() {
     Thread.detachNewThread {
         while true {
             guard let data = try? FileHandle.standardInput.read(upToCount: 1024), !data.isEmpty else { break }
         }
         kill(getpid(), SIGTERM)
-        // Whoever waits for servers that went with the parent would wait for long.
+        // The servers may have exited with the parent, which could delay a clean shutdown for a long time.
         Thread.sleep(forTimeInterval: 5)
         _exit(1)
     }

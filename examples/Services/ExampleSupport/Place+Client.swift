@@ -1,7 +1,7 @@
 public import ZooKeeper
 
 extension Place {
-    /// The settings of a client of these servers. Errors go to standard error.
+    /// Returns a client configuration for these servers that logs errors to standard error.
     public func configuration(_ label: String) -> ZooKeeperClient.Configuration {
         var configuration = ZooKeeperClient.Configuration(servers: servers)
         configuration.sessionTimeout = sessionTimeout

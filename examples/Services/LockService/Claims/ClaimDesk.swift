@@ -3,9 +3,9 @@ import Logging
 import ServiceLifecycle
 import ZooKeeperLocks
 
-/// The claims of the clients of this instance. Each lives for as long as its client renews it.
+/// Manages the claims that this instance owns. A claim lasts for as long as its client renews it.
 actor ClaimDesk: Service {
-    /// What keeps one client from taking all there is.
+    /// Limits that prevent one client from exhausting the service.
     struct Limits: Codable, Sendable {
         var claims = 10_000
         var claimsOfOneUser = 1_000
@@ -29,8 +29,8 @@ actor ClaimDesk: Service {
     private var claims: [String: Claim] = [:]
     private(set) var isShuttingDown = false
 
-    /// How long a claim that is over can be asked for its reason.
-    private static let memory = Duration.seconds(300)
+    /// How long an ended claim is retained, so that its client can find out why it ended.
+    private static let retention = Duration.seconds(300)
 
     init(instance: String, store: LockStore, limits: Limits, figures: Figures, logger: Logger) {
         self.instance = instance
@@ -53,16 +53,16 @@ actor ClaimDesk: Service {
     /// promise exceeds the session's lease, so this takes less than one session timeout.
     private func drain() async {
         isShuttingDown = true
-        let living = claims.values.filter(\.isAlive)
-        for claim in living { claims[claim.id]?.isShuttingDown = true }
-        let promised = living.map(\.promisedTime).filter { $0 > .zero }
+        let active = claims.values.filter(\.isAlive)
+        for claim in active { claims[claim.id]?.isShuttingDown = true }
+        let promised = active.map(\.promisedTime).filter { $0 > .zero }
         if let longest = promised.max() {
             logger.info(
                 "shutting down after each held lock is released or its promised time has passed",
                 metadata: ["locks": "\(promised.count)", "seconds": "\(Int((longest / .seconds(1)).rounded(.up)))"])
         }
         await withDiscardingTaskGroup { group in
-            for claim in living { group.addTask { await self.endAfterPromisedTime(claim.id) } }
+            for claim in active { group.addTask { await self.endAfterPromisedTime(claim.id) } }
         }
     }
 
@@ -73,33 +73,33 @@ actor ClaimDesk: Service {
         await end(id, .shutDown)
     }
 
-    // MARK: What clients ask for
+    // MARK: Client requests
 
-    /// Enters the queue of a lock, and returns the claim as soon as its place has changed, or after `wait`.
+    /// Joins a lock's queue, and returns the claim as soon as its position changes, or after `wait`.
     ///
     /// Cancel the task if the client disconnects. That ends the claim, because the client never learns its secret.
     func enter(
         _ lock: String, owner: String, user: String, lifetime: Duration, wait: Duration
     ) async throws(Refusal) -> Claim {
         guard !isShuttingDown else { throw .over(.shutDown) }
-        let living = claims.values.filter(\.isAlive)
-        guard living.count < limits.claims else { throw .tooMany("\(living.count) claims at this instance") }
-        let own = living.filter { $0.user == user }.count
-        guard own < limits.claimsOfOneUser else { throw .tooMany("\(own) claims of \(user)") }
+        let active = claims.values.filter(\.isAlive)
+        guard active.count < limits.claims else { throw .tooMany("\(active.count) claims on this instance") }
+        let own = active.filter { $0.user == user }.count
+        guard own < limits.claimsOfOneUser else { throw .tooMany("\(own) claims by \(user)") }
         var generator = SystemRandomNumberGenerator()
         let secret = (0..<4).map { _ in String(generator.next() as UInt64, radix: 36) }.joined()
         let id = "\(instance).\(UUID().uuidString.lowercased())"
         claims[id] = Claim(
             id: id, lock: lock, owner: owner, user: user, secret: secret, lifetime: lifetime, due: .now + lifetime)
         Task { await hold(id, lock, owner: owner) }
-        Task { await watchOver(id) }
+        Task { await monitorExpiry(id) }
         let entered = try await claim(Claim.Key(lock: lock, id: id, secret: secret), wait: wait)
         guard Task.isCancelled else { return entered }
         await end(id, .disconnected)
         throw .over(.disconnected)
     }
 
-    /// Renews a claim and returns it; if it waits for its lock, as soon as its place has changed, or after `wait`.
+    /// Renews a claim and returns it. For a waiting claim, this returns when its position changes or after `wait`.
     ///
     /// Cancel the task if the client disconnects. The claim then keeps its place, but it is not granted the lock unless
     /// the client sends another request before its turn.
@@ -112,10 +112,10 @@ actor ClaimDesk: Service {
         claims[key.id]?.polls[poll] = nil
         guard Task.isCancelled else { return try renew(key) }
         await noteDisconnect(key.id)
-        return try living(key)
+        return try activeClaim(key)
     }
 
-    /// Gives a lock back, or the place in its queue. A client that is not sure may ask again.
+    /// Releases the lock or leaves its queue. This is idempotent, so a client can safely retry.
     func release(_ key: Claim.Key) async throws(Refusal) {
         await end(try find(key).id, .released)
     }
@@ -139,7 +139,7 @@ actor ClaimDesk: Service {
         return claim
     }
 
-    private func living(_ key: Claim.Key) throws(Refusal) -> Claim {
+    private func activeClaim(_ key: Claim.Key) throws(Refusal) -> Claim {
         let claim = try find(key)
         if case .over(let end) = claim.state { throw .over(end) }
         return claim
@@ -147,7 +147,7 @@ actor ClaimDesk: Service {
 
     /// Extends the claim's lifetime and, if it holds the lock, its promised time. A shutdown extends neither.
     private func renew(_ key: Claim.Key) throws(Refusal) -> Claim {
-        var claim = try living(key)
+        var claim = try activeClaim(key)
         if isShuttingDown {
             guard claim.promisedTime > .zero else { throw .over(.shutDown) }
             return claim
@@ -170,10 +170,10 @@ actor ClaimDesk: Service {
         claims[id]?.due = .now + claim.lifetime
     }
 
-    // MARK: The life of a claim
+    // MARK: Claim lifecycle
 
     private func hold(_ id: String, _ lock: String, owner: String) async {
-        // Its client may have gone again.
+        // The claim may have ended before this task started.
         guard claims[id]?.isAlive == true else { return }
         let start = ContinuousClock.now
         let wait = Task { [store] in
@@ -197,7 +197,7 @@ actor ClaimDesk: Service {
     }
 
     private func moved(_ id: String, ahead: Int) {
-        // Whoever is first holds the lock in a moment, which is worth the news.
+        // Do not report position 0. The grant follows immediately, and a long poll should return that instead.
         guard ahead > 0, case .waiting(let last) = claims[id]?.state, last != ahead else { return }
         set(id, .waiting(ahead: ahead))
     }
@@ -216,18 +216,18 @@ actor ClaimDesk: Service {
         if case .held(let lease) = claim.state { await lease.release() }
     }
 
-    /// Ends the claim when it is not renewed, and forgets it some time later.
-    private func watchOver(_ id: String) async {
+    /// Ends the claim if it is not renewed in time, and removes it after the retention period.
+    private func monitorExpiry(_ id: String) async {
         while let claim = claims[id], claim.isAlive {
             let due = claim.polls.values.reduce(claim.due) { max($0, $1 + claim.lifetime) }
             guard due <= .now else {
-                // It may be due sooner than it was while its client waited for an answer.
+                // Check again within one lifetime, because the deadline moves earlier when a long poll returns early.
                 try? await Task.sleep(until: min(due, .now + claim.lifetime))
                 continue
             }
             await end(id, isShuttingDown ? .shutDown : .notRenewed)
         }
-        try? await Task.sleep(for: Self.memory)
+        try? await Task.sleep(for: Self.retention)
         claims[id] = nil
     }
 

@@ -2,15 +2,16 @@ import Glibc
 public import GRDB
 
 extension Place {
-    /// Opens the database. Several processes may do so at the same time.
+    /// Opens the database. Several processes may open it concurrently.
     ///
-    /// - Throws: ``SomebodyElses`` for a database that is not of these examples; `DatabaseError`, such as for a file that is none.
+    /// - Throws: ``ForeignDatabase`` if the database belongs to another application, or `DatabaseError`, for example if
+    ///   the file is not a database.
     public func openDatabase() throws -> DatabasePool {
         var configuration = Configuration()
         // One process writes at a time, and the others wait.
         configuration.busyMode = .timeout(30)
         configuration.prepareDatabase { database in
-            // What a crash of the whole machine takes back is of no interest to an example.
+            // The examples do not need writes to survive a crash of the whole machine.
             try database.execute(sql: "PRAGMA synchronous = NORMAL")
         }
         try checkOwner()
@@ -23,7 +24,7 @@ extension Place {
         return pool
     }
 
-    /// Looks at the file before it is opened for writing, which changes the journal of a database for good.
+    /// Checks the file read-only first, because opening it for writing permanently changes its journal mode.
     private func checkOwner() throws {
         guard access(database, F_OK) == 0 else { return }
         var configuration = Configuration()
@@ -36,13 +37,15 @@ extension Place {
         guard isFree else { throw SomebodyElses(file: database) }
     }
 
-    /// Marks the databases of these examples, which drop the tables of the last run.
+    /// Identifies databases created by these examples, which drop the tables of the previous run.
     private static let applicationID = 0x5A4C_4B45
 
-    /// The database has tables of another program.
+    /// The database contains tables of another application.
     public struct SomebodyElses: Error, CustomStringConvertible {
         /// The SQLite file.
         public var file: String
-        public var description: String { "\(file) has tables of another program: name a new file" }
+        public var description: String {
+            "\(file) contains another application's tables; pass a new file to --database"
+        }
     }
 }

@@ -1,7 +1,7 @@
 public import Logging
 
 extension Logger {
-    /// A logger that writes errors to standard error, and leaves out the rest.
+    /// Returns a logger that writes to standard error and drops messages below the `error` level.
     public static func ofErrors(_ label: String) -> Logger {
         var logger = Logger(label: label) { StreamLogHandler.standardError(label: $0) }
         logger.logLevel = .error

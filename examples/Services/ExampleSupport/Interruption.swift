@@ -1,9 +1,9 @@
 import ArgumentParser
 import UnixSignals
 
-/// Runs `body` in a task that Ctrl-C and SIGTERM cancel, so that it takes down what it has started.
+/// Runs `body` in a task that Ctrl-C or SIGTERM cancels, so that it can clean up before the process exits.
 ///
-/// - Throws: `ExitCode` with the status that shells expect after such a signal; otherwise what `body` throws.
+/// - Throws: `ExitCode` with the conventional status for the signal, or any error thrown by `body`.
 public func untilInterrupted<R: Sendable>(_ body: @escaping @Sendable () async throws -> R) async throws -> R {
     let signals = await UnixSignalsSequence(trapping: .sigint, .sigterm)
     let work = Task { try await body() }

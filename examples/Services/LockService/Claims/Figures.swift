@@ -1,6 +1,6 @@
 import Synchronization
 
-/// What an operator wants to know, in the text format of Prometheus.
+/// Collects the service's metrics and renders them in the Prometheus text format.
 final class Figures: Sendable {
     private struct Counts {
         var ends: [Claim.End: Int] = [:]
@@ -27,21 +27,21 @@ final class Figures: Sendable {
             "# HELP lock_service_connected Whether this instance has a connection to ZooKeeper.",
             "# TYPE lock_service_connected gauge",
             "lock_service_connected \(isConnected ? 1 : 0)",
-            "# HELP lock_service_claims The claims of this instance's clients.",
+            "# HELP lock_service_claims The number of active claims on this instance, by state.",
             "# TYPE lock_service_claims gauge",
             "lock_service_claims{state=\"waiting\"} \(waiting)",
             "lock_service_claims{state=\"held\"} \(held)",
             "# HELP lock_service_long_polls The requests that are waiting for a change of one of this instance's claims.",
             "# TYPE lock_service_long_polls gauge",
             "lock_service_long_polls \(longPolls)",
-            "# HELP lock_service_ended_total The claims that are over, by reason.",
+            "# HELP lock_service_ended_total The number of claims that have ended, by reason.",
             "# TYPE lock_service_ended_total counter",
         ]
         lines += Claim.End.allCases.map {
             "lock_service_ended_total{reason=\"\($0.rawValue)\"} \(counts.ends[$0] ?? 0)"
         }
         lines += [
-            "# HELP lock_service_wait_seconds How long those have waited who got a lock.",
+            "# HELP lock_service_wait_seconds How long granted claims waited for their lock.",
             "# TYPE lock_service_wait_seconds histogram",
         ]
         var total = 0
