@@ -4,16 +4,16 @@ import Testing
 @testable import fair_queue
 
 struct JudgeTests {
-    private func verdict(_ tell: (inout Story) -> Void) -> Judge.Verdict {
-        var story = Story()
-        tell(&story)
-        let verdict = Judge.verdict(on: story.events)
-        // The order in which things were learned does not matter, only when they happened.
-        #expect(Judge.verdict(on: story.events.reversed()) == verdict)
+    private func verdict(_ build: (inout Story) -> Void) -> Judge.Verdict {
+        var builder = Story()
+        build(&builder)
+        let verdict = Judge.verdict(on: builder.events)
+        // The verdict depends on when events happened, not on the order in which they were received.
+        #expect(Judge.verdict(on: builder.events.reversed()) == verdict)
         return verdict
     }
 
-    @Test func aGoodHistory() {
+    @Test func validHistoryPasses() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 9)
@@ -22,11 +22,11 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict(fifoViolations: 0, overlaps: 0, tokensRising: true))
     }
 
-    @Test func anEmptyHistoryBreaksNoRule() {
+    @Test func emptyHistoryPasses() {
         #expect(Judge.verdict(on: []) == Judge.Verdict())
     }
 
-    @Test func overtakingIsSeen() {
+    @Test func overtakingIsDetected() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 6, released: 9)
             $0.turn(2, 11, queued: 1, acquired: 2, released: 5)
@@ -34,7 +34,7 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict(fifoViolations: 1, overlaps: 0, tokensRising: false))
     }
 
-    @Test func everyoneWhoOvertakesCounts() {
+    @Test func eachOvertakingAcquisitionIsCounted() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 10, released: 11)
             $0.turn(2, 11, queued: 1, acquired: 2, released: 3)
@@ -43,7 +43,7 @@ struct JudgeTests {
         #expect(verdict.fifoViolations == 2)
     }
 
-    @Test func overtakingOneWhoNeverGetsTheLockIsSeen() {
+    @Test func overtakingWaiterThatNeverAcquiresIsDetected() {
         let verdict = verdict {
             $0.queued(1, 10, at: 0)
             $0.turn(2, 11, queued: 1, acquired: 2, released: 3)
@@ -51,7 +51,7 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict(fifoViolations: 1, overlaps: 0, tokensRising: true))
     }
 
-    @Test func oneWhoWaitsBehindIsNotOvertaken() {
+    @Test func laterWaiterIsNotCountedAsOvertaken() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 2, released: 3)
             $0.queued(2, 11, at: 1)
@@ -59,8 +59,8 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict())
     }
 
-    /// The queueing of a contender may be learned late; its token still says that it came first.
-    @Test func overtakingOneWhoWasNotSeenToQueueIsSeen() {
+    /// A `queued` event may arrive late, but the contender's token still shows that it came first.
+    @Test func overtakingIsDetectedWithoutQueuedEvent() {
         let verdict = verdict {
             $0.turn(2, 11, queued: 1, acquired: 2, released: 3)
             $0.acquired(1, 10, at: 4)
@@ -69,17 +69,17 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict(fifoViolations: 1, overlaps: 0, tokensRising: false))
     }
 
-    @Test func aPlaceThatWasLostWithItsSessionLaysNoClaim() {
+    @Test func waiterWithExpiredSessionIsNotCountedAsOvertaken() {
         let verdict = verdict {
             $0.queued(1, 10, at: 0)
             $0.turn(2, 11, queued: 1, acquired: 20, released: 21)
-            // The session of worker 1 expired some time before 20: it queues again.
+            // Worker 1's session expired at some time before 20, so it queues again.
             $0.turn(1, 14, queued: 25, acquired: 26, released: 27)
         }
         #expect(verdict == Judge.Verdict())
     }
 
-    @Test func aWorkerThatFailedWhileWaitingIsNotOvertaken() {
+    @Test func failedWaiterIsNotCountedAsOvertaken() {
         let verdict = verdict {
             $0.queued(1, 10, at: 0)
             $0.turn(2, 11, queued: 1, acquired: 3, released: 5)
@@ -88,7 +88,7 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict())
     }
 
-    @Test func twoHoldersAtOnceAreSeen() {
+    @Test func concurrentHoldersAreDetected() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 4, released: 6)
@@ -96,14 +96,14 @@ struct JudgeTests {
         #expect(verdict == Judge.Verdict(fifoViolations: 0, overlaps: 1, tokensRising: true))
     }
 
-    @Test func everyPairOfHoldersCounts() {
+    @Test func eachOverlappingPairIsCounted() {
         let verdict = verdict {
             for worker in 1...3 { $0.turn(worker, Int64(worker), queued: 0, acquired: worker, released: 10) }
         }
         #expect(verdict.overlaps == 3)
     }
 
-    @Test func aHoldWithinAHoldIsSeenHoweverShort() {
+    @Test func zeroLengthHoldInsideAnotherIsAnOverlap() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 9)
             $0.turn(2, 11, queued: 1, acquired: 5, released: 5)
@@ -111,7 +111,7 @@ struct JudgeTests {
         #expect(verdict.overlaps == 1)
     }
 
-    @Test func handingOverInOneMomentIsNoOverlap() {
+    @Test func instantHandoverIsNotAnOverlap() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 5, released: 6)
@@ -119,7 +119,7 @@ struct JudgeTests {
         #expect(verdict.overlaps == 0)
     }
 
-    @Test func aHoldThatWasNeverSeenToEndOverlapsAllThatFollow() {
+    @Test func unfinishedHoldOverlapsAllLaterHolds() {
         let verdict = verdict {
             $0.acquired(1, 10, at: 1)
             $0.turn(2, 11, queued: 1, acquired: 50, released: 51)
@@ -128,7 +128,7 @@ struct JudgeTests {
         #expect(verdict.overlaps == 2)
     }
 
-    @Test func anotherWorkersReleaseEndsNoHold() {
+    @Test func releaseByAnotherWorkerDoesNotEndHold() {
         let verdict = verdict {
             $0.acquired(1, 10, at: 1)
             $0.released(2, 10, at: 2)
@@ -137,20 +137,20 @@ struct JudgeTests {
         #expect(verdict.overlaps == 1)
     }
 
-    @Test func aCrashedHolderHoldsUntilItsProcessIsGone() {
-        func story(nextAcquired: Int) -> Judge.Verdict {
+    @Test func crashedHoldLastsUntilProcessExits() {
+        func builder(nextAcquired: Int) -> Judge.Verdict {
             verdict {
                 $0.queued(1, 10, at: 0)
                 $0.acquired(1, 10, at: 1)
-                $0.crashed(1, 10, killed: 5, gone: 8)
+                $0.crashed(1, 10, killed: 5, exited: 8)
                 $0.turn(2, 11, queued: 1, acquired: nextAcquired, released: 20)
             }
         }
-        #expect(story(nextAcquired: 7) == Judge.Verdict(fifoViolations: 0, overlaps: 1, tokensRising: true))
-        #expect(story(nextAcquired: 8) == Judge.Verdict())
+        #expect(builder(nextAcquired: 7) == Judge.Verdict(fifoViolations: 0, overlaps: 1, tokensRising: true))
+        #expect(builder(nextAcquired: 8) == Judge.Verdict())
     }
 
-    @Test func aLostLeaseIsAHoldUntilTheWorkerKnew() {
+    @Test func lostLeaseCountsAsHeldUntilLossIsReported() {
         let verdict = verdict {
             $0.acquired(1, 10, at: 1)
             $0.add(1, at: 9, .lost(Story.place(10), held: .zero))
@@ -159,14 +159,14 @@ struct JudgeTests {
         #expect(verdict.overlaps == 1)
     }
 
-    @Test func theTurnOfACutOffHolderEndsWhenItHasStopped() {
+    @Test func partitionedHoldLastsUntilHolderStops() {
         func verdict(nextAcquired: Int) -> Judge.Verdict {
             self.verdict {
                 $0.queued(1, 10, at: 0)
                 $0.acquired(1, 10, at: 1)
                 $0.cancelled(1, 10, at: 8)
                 $0.turn(2, 11, queued: 1, acquired: nextAcquired, released: 20)
-                // It comes back, behind all others.
+                // The worker rejoins at the back of the queue.
                 $0.turn(1, 15, queued: 18, acquired: 21, released: 22, round: 2)
             }
         }
@@ -174,7 +174,7 @@ struct JudgeTests {
         #expect(verdict(nextAcquired: 8) == Judge.Verdict())
     }
 
-    @Test func aTokenThatComesTwiceDoesNotRise() {
+    @Test func duplicateTokenIsNotIncreasing() {
         let verdict = verdict {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 2)
             $0.turn(2, 10, queued: 1, acquired: 3, released: 4)
@@ -182,11 +182,11 @@ struct JudgeTests {
         #expect(!verdict.tokensRising)
     }
 
-    /// A judge that compares everything with everything would take minutes.
-    @Test(.computes) func longHistories() {
-        var story = Story()
+    /// A checker that compared every pair of turns would take minutes.
+    @Test(.computes) func longHistoryIsCheckedQuickly() {
+        var builder = Story()
         for turn in 0..<50_000 {
-            story.turn(
+            builder.turn(
                 turn % 100 + 1,
                 Int64(turn),
                 queued: max(0, turn * 10 - 990),
@@ -195,7 +195,7 @@ struct JudgeTests {
             )
         }
         let start = ContinuousClock.now
-        #expect(Judge.verdict(on: story.events) == Judge.Verdict())
+        #expect(Judge.verdict(on: builder.events) == Judge.Verdict())
         #expect(ContinuousClock.now - start < .seconds(60))
     }
 }

@@ -7,16 +7,16 @@ struct QueueBoardTests {
     private static let plan = Plan(workers: 4, rounds: 2, hold: .milliseconds(100), path: "/demo", crashRound: 1)
     private static let wide = Terminal.Size(columns: 100, rows: 40)
 
-    private func board(_ plan: Plan = Self.plan, _ tell: (inout Story) -> Void) -> QueueBoard {
+    private func board(_ plan: Plan = Self.plan, _ build: (inout Story) -> Void) -> QueueBoard {
         var board = QueueBoard(plan)
         board.apply(.running(Message.Start(instant: Story.start, recoveryBound: .milliseconds(500))))
-        var story = Story()
-        tell(&story)
+        var builder = Story()
+        build(&builder)
         var history = History()
-        for event in story.events {
+        for event in builder.events {
             if let entry = history.add(event) { board.apply(entry) }
         }
-        for event in story.ensembleEvents { board.apply(event) }
+        for event in builder.ensembleEvents { board.apply(event) }
         return board
     }
 
@@ -29,7 +29,7 @@ struct QueueBoardTests {
         board.frame(at: Story.instant(time), size: size, glyphs: glyphs).map(\.text)
     }
 
-    @Test func rowsStandInTheOrderOfTheQueue() {
+    @Test func rowsAreInQueueOrder() {
         let board = board {
             $0.queued(4, 40, at: 3)
             $0.queued(2, 20, at: 1)
@@ -46,7 +46,7 @@ struct QueueBoardTests {
         #expect(lines[8].hasPrefix("  [4]  3 ahead"))
     }
 
-    @Test func theBarOfTheHolderFills() {
+    @Test func holderBarFillsOverHoldTime() {
         let board = board {
             $0.acquired(1, 10, at: 0)
         }
@@ -57,7 +57,7 @@ struct QueueBoardTests {
         #expect(full(5000) == 30)
     }
 
-    @Test func whoWaitsLongerHasTheLongerLine() {
+    @Test func waitBarIsProportionalToWaitTime() {
         let board = board {
             $0.acquired(1, 10, at: 0)
             $0.queued(2, 20, at: 0)
@@ -68,85 +68,85 @@ struct QueueBoardTests {
         #expect(lengths == [30, 15])
     }
 
-    @Test func aCrashIsShownUntilTheNextHolds() {
-        var story = Story()
-        story.acquired(1, 10, at: 0)
-        story.queued(2, 20, at: 1)
-        story.crashed(1, 10, killed: 50, gone: 51)
-        let crashed = board { $0 = story }
+    @Test func crashIsShownUntilNextAcquisition() {
+        var builder = Story()
+        builder.acquired(1, 10, at: 0)
+        builder.queued(2, 20, at: 1)
+        builder.crashed(1, 10, killed: 50, exited: 51)
+        let crashed = board { $0 = builder }
         #expect(text(crashed, at: 300)[3].hasPrefix("  lock [1 x]  <-  queue [2]"))
         #expect(text(crashed, at: 300)[5].hasPrefix("  [2]  next"))
         #expect(text(crashed, at: 300).last?.contains("kill -9 of worker 1") == true)
         #expect(text(crashed, at: 300).contains("  turns 1x "))
 
-        story.acquired(2, 20, at: 250)
-        let recovered = board { $0 = story }
+        builder.acquired(2, 20, at: 250)
+        let recovered = board { $0 = builder }
         #expect(text(recovered, at: 300)[3].hasPrefix("  lock [2]  <-"))
-        #expect(text(recovered, at: 300).last == "  ok worker 2 had the lock 200 ms after the kill (bound 500 ms)")
+        #expect(text(recovered, at: 300).last == "  ok worker 2 acquired the lock 200 ms after the kill (limit 500 ms)")
         #expect(text(recovered, at: 300).contains("  turns 1x 2 "))
     }
 
-    @Test func theLossOfTheLeaderIsShown() {
+    @Test func leaderFailoverIsShown() {
         let plan = Plan(workers: 2, rounds: 2, hold: .milliseconds(100), path: "/demo", leaderKillTurn: 1)
-        var story = Story()
-        story.queued(1, 10, at: 0)
-        story.acquired(1, 10, at: 0)
-        story.ensemble(2, at: 50, .leaderKilled)
-        func last(at time: Int) -> String? { text(board(plan) { $0 = story }, at: time).last }
-        // While the holder holds anyhow, nothing stands still.
-        #expect(last(at: 90) == "  x kill -9 of the leader, member 2")
-        story.released(1, 10, at: 100)
-        #expect(last(at: 600) == "  x kill -9 of the leader, member 2; the queue stands still, 0.5 s")
-        story.ensemble(3, at: 700, .leaderElected)
-        #expect(last(at: 800) == "  x kill -9 of the leader, member 2; member 3 leads; the queue stands still, 0.7 s")
-        story = Story()
-        story.acquired(1, 10, at: 0)
-        story.ensemble(2, at: 50, .leaderKilled)
-        story.ensemble(3, at: 90, .leaderElected)
-        #expect(last(at: 95) == "  ok member 3 leads")
-        story.ensemble(2, at: 96, .memberRestarted)
-        #expect(last(at: 97) == "  ok member 3 leads, member 2 is back")
-        story.ensemble(2, at: 98, .memberFailed("no port"))
-        #expect(last(at: 99) == "  x member 2: no port")
+        var builder = Story()
+        builder.queued(1, 10, at: 0)
+        builder.acquired(1, 10, at: 0)
+        builder.ensemble(2, at: 50, .leaderKilled)
+        func last(at time: Int) -> String? { text(board(plan) { $0 = builder }, at: time).last }
+        // The planned hold time does not count as a stall.
+        #expect(last(at: 90) == "  x kill -9 of the leader, server 2")
+        builder.released(1, 10, at: 100)
+        #expect(last(at: 600) == "  x kill -9 of the leader, server 2; queue stalled for 0.5 s")
+        builder.ensemble(3, at: 700, .leaderElected)
+        #expect(last(at: 800) == "  x kill -9 of the leader, server 2; server 3 is the leader; queue stalled for 0.7 s")
+        builder = Story()
+        builder.acquired(1, 10, at: 0)
+        builder.ensemble(2, at: 50, .leaderKilled)
+        builder.ensemble(3, at: 90, .leaderElected)
+        #expect(last(at: 95) == "  ok server 3 is the leader")
+        builder.ensemble(2, at: 96, .memberRestarted)
+        #expect(last(at: 97) == "  ok server 3 is the leader, server 2 is back")
+        builder.ensemble(2, at: 98, .memberFailed("no port"))
+        #expect(last(at: 99) == "  x server 2: no port")
     }
 
-    @Test func aHolderThatIsCutOffIsShown() {
+    @Test func partitionedHolderIsShown() {
         let plan = Plan(workers: 2, rounds: 2, hold: .milliseconds(100), path: "/demo", partitionRound: 1)
-        var story = Story()
-        story.queued(1, 10, at: 0)
-        story.acquired(1, 10, at: 0)
-        story.queued(2, 20, at: 1)
-        // In the order in which things are learned, of workers and of members.
-        var board = board(plan) { $0 = story }
-        func tell(_ tell: (inout Story) -> Void) {
+        var builder = Story()
+        builder.queued(1, 10, at: 0)
+        builder.acquired(1, 10, at: 0)
+        builder.queued(2, 20, at: 1)
+        // Apply worker and ensemble events in the order in which they would be received.
+        var board = board(plan) { $0 = builder }
+        func receive(_ build: (inout Story) -> Void) {
             var next = Story()
-            tell(&next)
+            build(&next)
             for event in next.events { board.apply(History.Entry(event: event)) }
             for event in next.ensembleEvents { board.apply(event) }
         }
-        tell { $0.ensemble(3, at: 100, .followerCutOff) }
+        receive { $0.ensemble(3, at: 100, .followerCutOff) }
         #expect(text(board, at: 150)[3].hasPrefix("  lock [1]  <-  queue [2]"))
-        #expect(text(board, at: 600).last == "  x cut off: member 3, to which the holder is connected, 0.5 s")
-        tell { $0.cancelled(1, 10, at: 1100) }
+        #expect(text(board, at: 600).last == "  x partition: the holder's server 3 isolated for 0.5 s")
+        receive { $0.cancelled(1, 10, at: 1100) }
         #expect(text(board, at: 1300)[3].hasPrefix("  lock [1 x]  <-  queue [2]"))
         #expect(text(board, at: 1300).contains { $0.hasPrefix("  [1]  stopped      0.2 s") })
         #expect(
             text(board, at: 1300).last
-                == "  x cut off: member 3, to which the holder is connected, 1.2 s; told to stop 1.0 s after the cut"
+                == "  x partition: the holder's server 3 isolated for 1.2 s; holder stopped after 1.0 s"
         )
         #expect(text(board, at: 1300).contains("  turns 1x "))
-        tell { $0.gaveAway(2, 1, 10, stopped: 1100, at: 1512) }
+        receive { $0.gaveAway(2, 1, 10, stopped: 1100, at: 1512) }
         #expect(text(board, at: 1513)[3].hasPrefix("  lock [ ]  <-  queue [2]"))
         #expect(
-            text(board, at: 1513).last == "  ok the lock of worker 1 was given away 412 ms after it had stopped"
+            text(board, at: 1513).last == "  ok worker 1's session expired 412 ms after the worker stopped"
         )
-        tell { $0.ensemble(3, at: 1515, .partitionHealed) }
-        #expect(text(board, at: 1520).last?.hasSuffix("; member 3 is back") == true)
-        tell { $0.ensemble(3, at: 1530, .memberFailed("no answer")) }
-        #expect(text(board, at: 1540).last == "  x member 3: no answer")
+        receive { $0.ensemble(3, at: 1515, .partitionHealed) }
+        #expect(text(board, at: 1520).last?.hasSuffix("; server 3 is back") == true)
+        receive { $0.ensemble(3, at: 1530, .memberFailed("no response")) }
+        #expect(text(board, at: 1540).last == "  x server 3: no response")
     }
 
-    @Test func whoIsDoneStandsLast() {
+    @Test func finishedWorkersAreListedLast() {
         let board = board {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 2, round: 2)
             $0.add(2, at: 3, .failed("no server"))
@@ -164,7 +164,7 @@ struct QueueBoardTests {
         let board = board(plan) {
             for turn in 0..<100 { $0.turn(2, Int64(turn), queued: turn, acquired: turn, released: turn) }
             $0.acquired(1, 1000, at: 200)
-            $0.crashed(1, 1000, killed: 300, gone: 301)
+            $0.crashed(1, 1000, killed: 300, exited: 301)
             $0.queued(3, 1001, at: 200)
             $0.add(4, at: 400, .failed(String(repeating: "long ", count: 50)))
         }
@@ -176,7 +176,7 @@ struct QueueBoardTests {
     }
 
     @Test(arguments: [12, 13, 24, 60])
-    func thePictureFitsTheWindow(_ rows: Int) {
+    func frameFitsWindowHeight(_ rows: Int) {
         let board = board(Plan(workers: 40, rounds: 1)) {
             for worker in 1...40 { $0.queued(worker, Int64(worker), at: worker) }
         }
@@ -185,7 +185,7 @@ struct QueueBoardTests {
         #expect(lines.contains { $0.hasSuffix(" more") } == (rows < 51))
     }
 
-    @Test func beforeTheRunItSaysWhatItWaitsFor() {
+    @Test func startupStageIsShownBeforeRun() {
         var board = QueueBoard(Self.plan)
         board.apply(.startingServers(1))
         #expect(text(board, at: 0).last?.contains("starting a ZooKeeper server") == true)
@@ -198,7 +198,7 @@ struct QueueBoardTests {
         #expect(text(board, at: 0) != before)
     }
 
-    @Test func zeroHoldDividesNothing() {
+    @Test func zeroHoldTimeDoesNotDivideByZero() {
         let board = board(Plan(workers: 4, rounds: 1, hold: .zero)) {
             $0.acquired(1, 10, at: 0)
             $0.queued(2, 20, at: 0)
@@ -206,7 +206,7 @@ struct QueueBoardTests {
         #expect(text(board, at: 0)[5].contains("holds"))
     }
 
-    @Test func withoutColorsThereAreNoCodes() {
+    @Test func escapeCodesAreWrittenOnlyWithColor() {
         var line = StyledLine("a", .bad)
         line.add("b", .worker(3))
         #expect(Painter(isColored: false).paint(line) == "ab")

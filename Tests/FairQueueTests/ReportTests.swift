@@ -6,11 +6,11 @@ import ToolArguments
 struct ReportTests {
     private let start = Message.Start(instant: Story.start, recoveryBound: .milliseconds(4500))
 
-    private func entries(_ tell: (inout Story) -> Void) -> [History.Entry] {
-        var story = Story()
-        tell(&story)
+    private func entries(_ build: (inout Story) -> Void) -> [History.Entry] {
+        var builder = Story()
+        build(&builder)
         var history = History()
-        return story.events.compactMap { history.add($0) }
+        return builder.events.compactMap { history.add($0) }
     }
 
     @Test func eventsAsJSON() {
@@ -30,7 +30,7 @@ struct ReportTests {
         )
     }
 
-    @Test func aCrashAsJSON() {
+    @Test func crashAsJSON() {
         let lines = entries {
             $0.add(1, at: 25, .crashed(Story.place(10), held: .milliseconds(24), killed: Story.instant(20)))
             $0.acquired(2, 11, at: 50, waited: 1)
@@ -45,12 +45,12 @@ struct ReportTests {
         )
     }
 
-    @Test func theSummaryAsJSON() {
-        var story = Story()
-        story.turn(1, 10, queued: 0, acquired: 6, released: 9)
-        story.turn(2, 11, queued: 1, acquired: 2, released: 7)
+    @Test func summaryAsJSON() {
+        var builder = Story()
+        builder.turn(1, 10, queued: 0, acquired: 6, released: 9)
+        builder.turn(2, 11, queued: 1, acquired: 2, released: 7)
         let summary = Summary(
-            story.history,
+            builder.history,
             of: Plan(workers: 2, rounds: 1),
             recoveryBound: start.recoveryBound,
             start: Story.start
@@ -64,14 +64,14 @@ struct ReportTests {
         )
     }
 
-    @Test func whatHappensToTheEnsemble() {
-        var story = Story()
-        story.ensemble(2, at: 20, .leaderKilled)
-        story.ensemble(3, at: 450, .leaderElected)
-        story.ensemble(2, at: 1900, .memberRestarted)
-        story.ensemble(2, at: 1950, .memberFailed("no \"port\""))
+    @Test func ensembleEventsAsJSONAndPlainLines() {
+        var builder = Story()
+        builder.ensemble(2, at: 20, .leaderKilled)
+        builder.ensemble(3, at: 450, .leaderElected)
+        builder.ensemble(2, at: 1900, .memberRestarted)
+        builder.ensemble(2, at: 1950, .memberFailed("no \"port\""))
         #expect(
-            story.ensembleEvents.map { JSONReport.line($0, start).text } == [
+            builder.ensembleEvents.map { JSONReport.line($0, start).text } == [
                 #"{"event":"leaderKilled","member":2,"timeMs":20.0}"#,
                 #"{"event":"leaderElected","member":3,"timeMs":450.0}"#,
                 #"{"event":"memberRestarted","member":2,"timeMs":1900.0}"#,
@@ -79,22 +79,22 @@ struct ReportTests {
             ]
         )
         #expect(
-            story.ensembleEvents.map { PlainReport.line($0, start) } == [
-                "   0.020  member 2    killed: it was the leader",
-                "   0.450  member 3    leads",
-                "   1.900  member 2    serves again",
-                "   1.950  member 2    failed: no \"port\"",
+            builder.ensembleEvents.map { PlainReport.line($0, start) } == [
+                "   0.020  server 2    killed while it was the leader",
+                "   0.450  server 3    elected leader",
+                "   1.900  server 2    restarted",
+                "   1.950  server 2    failed: no \"port\"",
             ]
         )
     }
 
-    @Test func theLossOfTheLeaderInTheSummary() {
-        var story = Story()
-        story.turn(1, 10, queued: 0, acquired: 1, released: 9)
-        story.ensemble(2, at: 5, .leaderKilled)
-        story.turn(2, 11, queued: 1, acquired: 409, released: 417)
+    @Test func summaryReportsLeaderKillAndStall() {
+        var builder = Story()
+        builder.turn(1, 10, queued: 0, acquired: 1, released: 9)
+        builder.ensemble(2, at: 5, .leaderKilled)
+        builder.turn(2, 11, queued: 1, acquired: 409, released: 417)
         let summary = Summary(
-            story.history,
+            builder.history,
             of: Plan(workers: 2, rounds: 1, hold: .milliseconds(8), leaderKillTurn: 1),
             recoveryBound: start.recoveryBound,
             start: Story.start
@@ -102,21 +102,21 @@ struct ReportTests {
         let json = JSONReport.line(summary).text
         #expect(json.contains(#""ok":true"#) && json.contains(#""leaderKills":1,"pauseMs":400.0"#))
         let table = SummaryTable.lines(summary, .ascii).map(\.text)
-        #expect(table.contains { $0.contains("member 2 was killed") && $0.hasSuffix("stood still for 400 ms") })
+        #expect(table.contains { $0.contains("server 2 was killed") && $0.hasSuffix("stalled for 400 ms") })
     }
 
-    @Test func theEndOfACutOffHolder() {
-        var story = Story()
-        story.acquired(1, 10, at: 100)
-        story.ensemble(2, at: 400, .followerCutOff)
-        story.cancelled(1, 10, at: 1000, held: 900)
-        story.gaveAway(3, 1, 10, stopped: 1000, held: 900, at: 1412)
-        story.ensemble(2, at: 1420, .partitionHealed)
-        let entries = entries { $0 = story }
-        // Its line comes when the margin is known.
+    @Test func partitionedHolderIsReportedWithMargin() {
+        var builder = Story()
+        builder.acquired(1, 10, at: 100)
+        builder.ensemble(2, at: 400, .followerCutOff)
+        builder.cancelled(1, 10, at: 1000, held: 900)
+        builder.gaveAway(3, 1, 10, stopped: 1000, held: 900, at: 1412)
+        builder.ensemble(2, at: 1420, .partitionHealed)
+        let entries = entries { $0 = builder }
+        // The line for the cancellation is written later, once the margin is known.
         #expect(entries.map { JSONReport.line($0, start) == nil } == [false, true])
         #expect(
-            story.ensembleEvents.map { JSONReport.line($0, start).text } == [
+            builder.ensembleEvents.map { JSONReport.line($0, start).text } == [
                 #"{"event":"followerCutOff","member":2,"timeMs":400.0}"#,
                 #"{"event":"cancelled","worker":1,"round":1,"node":"/lock/10","token":10,"holdMs":900.0,"#
                     + #""deletedMs":1412.0,"marginMs":412.0,"timeMs":1000.0}"#,
@@ -125,32 +125,32 @@ struct ReportTests {
         )
         #expect(
             entries.map { PlainReport.line($0, start) }.last
-                == "   1.000  worker 1    round 1    cancelled  told to stop, and has, after holding it 900 ms"
+                == "   1.000  worker 1    round 1    cancelled  stopped as its lease ended, after holding the lock for 900 ms"
         )
         #expect(
-            story.ensembleEvents.map { PlainReport.line($0, start) } == [
-                "   0.400  member 2    cut off from the other members, and does not know: the holder is connected to it",
-                "   1.412  member 3    gives the lock of worker 1 away, 412 ms after it had stopped",
-                "   1.420  member 2    reaches the other members again",
+            builder.ensembleEvents.map { PlainReport.line($0, start) } == [
+                "   0.400  server 2    partitioned from the other servers, but still serving the holder",
+                "   1.412  server 3    expired the session of worker 1, 412 ms after the worker stopped",
+                "   1.420  server 2    reconnected to the other servers",
             ]
         )
         var late = Story()
         late.gaveAway(3, 1, 10, stopped: 1000, held: 900, at: 950)
         #expect(
             late.ensembleEvents.map { PlainReport.line($0, start) }
-                == ["   0.950  member 3    gives the lock of worker 1 away, 50 ms before it had stopped"]
+                == ["   0.950  server 3    expired the session of worker 1, 50 ms before the worker stopped"]
         )
     }
 
-    @Test func aPartitionInTheSummary() {
-        var story = Story()
-        story.acquired(1, 10, at: 1)
-        story.ensemble(2, at: 5, .followerCutOff)
-        story.cancelled(1, 10, at: 100, held: 99)
-        story.gaveAway(3, 1, 10, stopped: 100, held: 99, at: 512)
-        story.turn(2, 11, queued: 1, acquired: 513, released: 520)
+    @Test func summaryReportsPartitionAndMargin() {
+        var builder = Story()
+        builder.acquired(1, 10, at: 1)
+        builder.ensemble(2, at: 5, .followerCutOff)
+        builder.cancelled(1, 10, at: 100, held: 99)
+        builder.gaveAway(3, 1, 10, stopped: 100, held: 99, at: 512)
+        builder.turn(2, 11, queued: 1, acquired: 513, released: 520)
         let summary = Summary(
-            story.history,
+            builder.history,
             of: Plan(workers: 2, rounds: 1, partitionRound: 1),
             recoveryBound: start.recoveryBound,
             start: Story.start
@@ -161,7 +161,7 @@ struct ReportTests {
         let table = SummaryTable.lines(summary, .ascii).map(\.text)
         #expect(
             table.contains {
-                $0.contains("member 2 was cut off") && $0.hasSuffix("stopped 412 ms before the lock was given away")
+                $0.contains("server 2 was partitioned") && $0.hasSuffix("stopped 412 ms before its session expired")
             }
         )
     }
@@ -179,13 +179,13 @@ struct ReportTests {
         )
     }
 
-    @Test func theTableSaysWhatIsWrong() {
-        var story = Story()
-        story.turn(1, 10, queued: 0, acquired: 6, released: 9)
-        story.turn(2, 11, queued: 1, acquired: 2, released: 7)
+    @Test func summaryTableListsFailedChecks() {
+        var builder = Story()
+        builder.turn(1, 10, queued: 0, acquired: 6, released: 9)
+        builder.turn(2, 11, queued: 1, acquired: 2, released: 7)
         func last(interruptedAt interruption: ContinuousClock.Instant? = nil) -> String? {
             let summary = Summary(
-                story.history,
+                builder.history,
                 of: Plan(workers: 2, rounds: 1),
                 recoveryBound: start.recoveryBound,
                 start: Story.start,
@@ -194,9 +194,9 @@ struct ReportTests {
             return SummaryTable.lines(summary, .ascii).last?.text
         }
         #expect(
-            last() == "  x 1 acquisition out of turn; 1 time two held at once; tokens did not rise"
+            last() == "  x 1 acquisition out of order; 1 overlap between holders; tokens did not increase"
         )
-        #expect(last(interruptedAt: Story.instant(5)) == "  interrupted: x 1 acquisition out of turn")
-        #expect(last(interruptedAt: Story.instant(1)) == "  interrupted, nothing wrong until then")
+        #expect(last(interruptedAt: Story.instant(5)) == "  interrupted: x 1 acquisition out of order")
+        #expect(last(interruptedAt: Story.instant(1)) == "  interrupted, no problems so far")
     }
 }

@@ -1,6 +1,7 @@
 @testable import fair_queue
 
-/// Writes histories shortly: `story.queued(1, 10, at: 0)` is worker 1 that queues with token 10 at the start.
+/// Builds histories concisely. For example, `queued(1, 10, at: 0)` records that worker 1 joins the queue with token 10
+/// at time 0.
 struct Story {
     static let start = ContinuousClock.now
     private(set) var events: [Event] = []
@@ -25,15 +26,15 @@ struct Story {
         add(worker, round: round, at: time, .released(Self.place(token), held: .zero))
     }
 
-    mutating func crashed(_ worker: Int, _ token: Int64, killed: Int, gone: Int, round: Int = 1) {
-        add(worker, round: round, at: gone, .crashed(Self.place(token), held: .zero, killed: Self.instant(killed)))
+    mutating func crashed(_ worker: Int, _ token: Int64, killed: Int, exited: Int, round: Int = 1) {
+        add(worker, round: round, at: exited, .crashed(Self.place(token), held: .zero, killed: Self.instant(killed)))
     }
 
     mutating func cancelled(_ worker: Int, _ token: Int64, at time: Int, held: Int = 0, round: Int = 1) {
         add(worker, round: round, at: time, .cancelled(Self.place(token), held: .milliseconds(held)))
     }
 
-    /// The leader gives the lock of a worker away.
+    /// Records that the leader deleted a partitioned worker's znode.
     mutating func gaveAway(
         _ leader: Int, _ worker: Int, _ token: Int64, stopped: Int, held: Int = 0, at time: Int, round: Int = 1
     ) {
@@ -58,7 +59,7 @@ struct Story {
         self.released(worker, token, at: released, round: round)
     }
 
-    /// The history that comes of it.
+    /// The history of all recorded events.
     var history: History {
         var history = History()
         for event in events { _ = history.add(event) }

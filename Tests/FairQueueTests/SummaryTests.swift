@@ -7,12 +7,12 @@ struct SummaryTests {
         _ plan: Plan,
         bound: Duration = .milliseconds(100),
         interruptedAt: Int? = nil,
-        _ tell: (inout Story) -> Void
+        _ build: (inout Story) -> Void
     ) -> Summary {
-        var story = Story()
-        tell(&story)
+        var builder = Story()
+        build(&builder)
         return Summary(
-            story.history,
+            builder.history,
             of: plan,
             recoveryBound: bound,
             start: Story.start,
@@ -23,7 +23,7 @@ struct SummaryTests {
     private let two = Plan(workers: 2, rounds: 1)
     private let crash = Plan(workers: 2, rounds: 1, crashRound: 1)
 
-    @Test func aGoodRun() {
+    @Test func validRunPasses() {
         let summary = summary(two) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 9)
@@ -36,11 +36,11 @@ struct SummaryTests {
         #expect(summary.recovery == nil)
     }
 
-    @Test func aRunInWhichNothingHappenedProvesNothing() {
+    @Test func runWithoutAcquisitionsFails() {
         #expect(summary(two) { _ in }.complaints == ["0 acquisitions instead of 2"])
     }
 
-    @Test func aWorkerThatFailedOrLostTheLockIsAComplaint() {
+    @Test func failedWorkerOrLostLeaseFailsRun() {
         let failed = summary(two) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.add(2, at: 6, .failed("no server"))
@@ -54,22 +54,24 @@ struct SummaryTests {
         #expect(lost.complaints == ["1 lease lost while held"])
     }
 
-    @Test func everyRuleIsAComplaintWhenBroken() {
+    @Test func everyViolatedRuleIsReported() {
         let summary = summary(two) {
             $0.turn(1, 10, queued: 0, acquired: 6, released: 9)
             $0.turn(2, 11, queued: 1, acquired: 2, released: 7)
         }
         #expect(
-            summary.complaints == ["1 acquisition out of turn", "1 time two held at once", "tokens did not rise"]
+            summary.complaints == [
+                "1 acquisition out of order", "1 overlap between holders", "tokens did not increase",
+            ]
         )
     }
 
     @Test(arguments: [(100, true), (101, false)])
-    func theRecoveryIsMeasuredFromTheKill(_ milliseconds: Int, _ isInTime: Bool) {
+    func recoveryIsMeasuredFromKill(_ milliseconds: Int, _ isInTime: Bool) {
         let summary = summary(crash) {
             $0.queued(1, 10, at: 0)
             $0.acquired(1, 10, at: 0)
-            $0.crashed(1, 10, killed: 20, gone: 25)
+            $0.crashed(1, 10, killed: 20, exited: 25)
             $0.turn(2, 11, queued: 1, acquired: 20 + milliseconds, released: 300)
         }
         #expect(summary.recovery == .milliseconds(milliseconds))
@@ -77,7 +79,7 @@ struct SummaryTests {
         #expect(summary.isGood == isInTime)
     }
 
-    @Test func aCrashThatWasAskedForMustHappen() {
+    @Test func runFailsIfPlannedCrashDoesNotHappen() {
         let summary = summary(crash) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 9)
@@ -85,17 +87,17 @@ struct SummaryTests {
         #expect(summary.complaints == ["no worker crashed"])
     }
 
-    @Test func nobodyAfterTheCrash() {
+    @Test func runFailsWithoutAcquisitionAfterCrash() {
         let summary = summary(crash) {
             $0.acquired(1, 10, at: 0)
-            $0.crashed(1, 10, killed: 20, gone: 25)
+            $0.crashed(1, 10, killed: 20, exited: 25)
         }
-        #expect(summary.complaints.contains("nobody got the lock after the crash"))
+        #expect(summary.complaints.contains("no worker acquired the lock after the crash"))
     }
 
     private let leaderKill = Plan(workers: 2, rounds: 1, hold: .milliseconds(10), leaderKillTurn: 1)
 
-    @Test func aPauseIsNoViolation() {
+    @Test func stallAfterLeaderKillIsNotAViolation() {
         let summary = summary(leaderKill) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.ensemble(3, at: 5, .leaderKilled)
@@ -108,7 +110,7 @@ struct SummaryTests {
         #expect(summary.verdict == Judge.Verdict())
     }
 
-    @Test func aKillThatWasAskedForMustHappenAndBeOutlived() {
+    @Test func runFailsUnlessLeaderIsKilledAndQueueResumes() {
         let none = summary(leaderKill) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
@@ -120,32 +122,32 @@ struct SummaryTests {
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
             $0.ensemble(3, at: 23, .leaderKilled)
         }
-        #expect(late.complaints == ["nobody went on after the leader was killed"])
+        #expect(late.complaints == ["the queue did not resume after the leader was killed"])
         let failed = summary(leaderKill) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.ensemble(3, at: 5, .leaderKilled)
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
             $0.ensemble(3, at: 30, .memberFailed("no port"))
         }
-        #expect(failed.complaints == ["member 3: no port"])
+        #expect(failed.complaints == ["server 3: no port"])
     }
 
     private let partition = Plan(workers: 2, rounds: 1, partitionRound: 1)
 
-    /// Two turns; the first holder is cut off at 5.
-    private func cutOff(stopped: Int = 100, givenAway: Int? = 512) -> Summary {
+    /// Summarizes a run of two turns in which the first holder is partitioned at time 5.
+    private func partitionedRun(stopped: Int = 100, deletedAt: Int? = 512) -> Summary {
         summary(partition) {
             $0.queued(1, 10, at: 0)
             $0.acquired(1, 10, at: 1)
             $0.ensemble(3, at: 5, .followerCutOff)
             $0.cancelled(1, 10, at: stopped)
-            if let givenAway { $0.gaveAway(2, 1, 10, stopped: stopped, at: givenAway) }
+            if let deletedAt { $0.gaveAway(2, 1, 10, stopped: stopped, at: deletedAt) }
             $0.turn(2, 11, queued: 1, acquired: 515, released: 520)
         }
     }
 
-    @Test func aTurnThatEndedWithAMarginIsATurn() {
-        let summary = cutOff()
+    @Test func turnCancelledInTimeCountsAsAcquisition() {
+        let summary = partitionedRun()
         #expect(summary.isGood)
         #expect(summary.verdict == Judge.Verdict())
         #expect(summary.acquisitions == 2)
@@ -156,31 +158,31 @@ struct SummaryTests {
         #expect(Plan(workers: 6, rounds: 3, partitionRound: 2).acquisitions == 18)
     }
 
-    @Test func aHolderThatStopsTooLateIsAComplaint() {
-        // Before the next one has the lock, but too late all the same.
+    @Test func holderThatStopsTooLateFailsRun() {
+        // The holder stops before the next worker acquires the lock, but after its znode was deleted.
         #expect(
-            cutOff(stopped: 514).complaints == ["the lock was given away 2 ms before its holder had stopped"]
+            partitionedRun(stopped: 514).complaints == ["the session expired 2 ms before the holder stopped"]
         )
-        #expect(cutOff(stopped: 512).complaints == ["the lock was given away 0 s before its holder had stopped"])
+        #expect(partitionedRun(stopped: 512).complaints == ["the session expired 0 s before the holder stopped"])
     }
 
-    @Test func aPartitionThatWasAskedForMustHappenAndBeSeen() {
-        #expect(cutOff(givenAway: nil).complaints == ["nobody saw the leader give the lock away"])
-        func finished(_ tell: (inout Story) -> Void) -> [String] {
+    @Test func runFailsUnlessPlannedPartitionIsObserved() {
+        #expect(partitionedRun(deletedAt: nil).complaints == ["the leader was not seen to delete the holder's znode"])
+        func finished(_ build: (inout Story) -> Void) -> [String] {
             summary(partition) {
                 $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
-                tell(&$0)
+                build(&$0)
                 $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
             }.complaints
         }
-        #expect(finished { _ in } == ["no follower was cut off"])
+        #expect(finished { _ in } == ["no follower was partitioned"])
         #expect(
             finished { $0.ensemble(3, at: 5, .followerCutOff) }
-                == ["the holder that was cut off was not told to stop"]
+                == ["the partitioned holder was not notified to stop"]
         )
     }
 
-    @Test func afterAnInterruptionNothingCounts() {
+    @Test func eventsAfterInterruptionAreIgnored() {
         let summary = summary(two, interruptedAt: 5) {
             $0.queued(1, 10, at: 0)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 7)
@@ -190,12 +192,12 @@ struct SummaryTests {
         #expect(summary.acquisitions == 0)
     }
 
-    @Test func roundsThatACrashedWorkerDoesNotMakeAreNotExpected() {
+    @Test func expectedAcquisitionsExcludeRoundsAfterCrash() {
         #expect(Plan(workers: 6, rounds: 3, crashRound: 2).acquisitions == 17)
         #expect(Plan(workers: 6, rounds: 3).acquisitions == 18)
     }
 
-    @Test func percentilesGoByNearestRank() {
+    @Test func percentilesUseNearestRank() {
         #expect(Percentile.of([Int](), 50) == nil)
         #expect(Percentile.of([7], 99) == 7)
         #expect(Percentile.of([3, 1, 2], 50) == 2)

@@ -1,7 +1,7 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Prices that one process downloads, and all use for five minutes.
+/// A price list that one process downloads and all processes share for five minutes.
 struct PriceCache {
     private let once: RunOnce
 

@@ -1,6 +1,7 @@
 import ZooKeeper
 
-/// Counts for all processes together. Nobody's count gets lost, whoever else counts at the same time.
+/// Increments a counter shared by all processes. No increment is lost, even if several processes update it
+/// concurrently.
 func countVisitor(_ client: ZooKeeperClient) async throws -> Int {
     var count = 0
     try await client.update(NodePath("/visitors")) { data in

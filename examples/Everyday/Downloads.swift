@@ -1,7 +1,7 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Downloads what is asked for, three files at a time for all processes together.
+/// Downloads the given files, with at most three downloads in progress across all processes.
 func download(
     _ files: [String], _ client: ZooKeeperClient, fetch: @Sendable @escaping (String) async throws -> Void
 ) async throws {

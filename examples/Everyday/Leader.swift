@@ -1,7 +1,8 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Runs `schedule` on one machine of many: on the next one when that is gone. Ends when the task is cancelled.
+/// Runs `schedule` on the elected machine. If that machine fails, the next candidate takes over. Returns when the task
+/// is cancelled.
 func lead(_ client: ZooKeeperClient, at address: String, schedule: (Lease) async throws -> Void) async throws {
     var options = LeaderElection.Options()
     options.data = Array(address.utf8)
@@ -10,7 +11,7 @@ func lead(_ client: ZooKeeperClient, at address: String, schedule: (Lease) async
     }
 }
 
-/// Where the leader is; `nil` while there is none.
+/// Returns the leader's address, or `nil` if there is currently no leader.
 func leader(_ client: ZooKeeperClient) async throws -> String? {
     let leader = try await client.election("/scheduler").leader()
     return leader.map { String(decoding: $0.data, as: UTF8.self) }

@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// Who is there. The znode of a member goes with its session, also when its process is killed.
+/// Tracks group membership. A member's znode is deleted when its session ends, even if its process is killed.
 struct Members {
     let client: ZooKeeperClient
     let path: NodePath
@@ -10,13 +10,13 @@ struct Members {
         path = try NodePath("/members")
     }
 
-    /// Once for each session: join again after `SessionState.expired`.
+    /// Joins the group for the current session. Call this again after `SessionState.expired`.
     func join(as name: String) async throws {
         try await client.ensureExists(path, mode: .persistent)
         try await client.create(path.appending("\(name)-"), mode: .ephemeralSequential)
     }
 
-    /// The names, without the numbers that the servers have put behind them.
+    /// Returns the members' names without the sequence numbers that the server appended.
     func all() async throws -> [String] {
         let names = try await client.childrenIfExists(path) ?? []
         return names.map { String($0.dropLast(11)) }.sorted()

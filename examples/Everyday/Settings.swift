@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// Settings that all processes share: each is a znode, and has a default for as long as nobody has chosen.
+/// Settings shared by all processes. Each setting is a znode, and its default applies until a value is set.
 struct Settings {
     let client: ZooKeeperClient
 

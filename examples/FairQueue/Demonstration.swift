@@ -2,7 +2,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Runs the workers, from the start of the servers to their end.
+/// Starts the servers, runs the workers, and shuts the servers down again.
 struct Demonstration: Sendable {
     var plan: Plan
     var servers: Servers
@@ -10,28 +10,29 @@ struct Demonstration: Sendable {
     var isQuiet: Bool
     var feed: AsyncStream<Message>.Continuation
 
-    /// Returns when all workers are done, or have stopped because the task was cancelled, and everything that was
-    /// started has ended.
+    /// Returns after all workers have finished or been cancelled, and all servers and processes started here have
+    /// exited.
     ///
-    /// - Throws: when the workers could not begin. What goes wrong with one of them later is told as an event.
+    /// - Throws: An error if the workers could not be started. A worker that fails later is reported as an event.
     func run() async throws {
         if servers.ownCount > 0 { feed.yield(.stage(.startingServers(servers.ownCount))) }
         try await servers.with { servers in
             feed.yield(.stage(.connecting))
-            let how = WorkerClient(
+            let workerClient = WorkerClient(
                 connectString: servers.connectString,
                 sessionTimeout: sessionTimeout,
                 isQuiet: isQuiet
             )
-            let partition = try await partition(of: servers, how)
-            let ways = partition?.clients ?? Array(repeating: how, count: numbers.count)
-            let clients = try await WorkerClient.connect(ways)
+            let partition = try await partition(of: servers, workerClient)
+            let connections = partition?.clients ?? Array(repeating: workerClient, count: numbers.count)
+            let clients = try await WorkerClient.connect(connections)
             do {
-                // What the servers made of the timeout that was asked for.
-                let agreed = clients.map(\.sessionTimeout).max() ?? sessionTimeout
-                let start = Message.Start(instant: .now, recoveryBound: agreed + servers.tickTime + .seconds(1))
+                // The servers may negotiate a different session timeout from the requested one.
+                let negotiatedTimeout = clients.map(\.sessionTimeout).max() ?? sessionTimeout
+                let start = Message.Start(
+                    instant: .now, recoveryBound: negotiatedTimeout + servers.tickTime + .seconds(1))
                 feed.yield(.stage(.running(start)))
-                try await work(clients, how, servers.ensemble, partition)
+                try await work(clients, workerClient, servers.ensemble, partition)
             } catch {
                 await WorkerClient.close(clients)
                 throw error
@@ -40,49 +41,49 @@ struct Demonstration: Sendable {
         }
     }
 
-    /// The workers of this process.
+    /// The numbers of the workers that run in this process.
     private var numbers: [Int] {
         (1...plan.workers).filter { plan.crashRound == nil || $0 != Plan.crashingWorker }
     }
 
-    private func partition(of servers: Servers.Running, _ how: WorkerClient) async throws -> Partition? {
+    private func partition(of servers: Servers.Running, _ workerClient: WorkerClient) async throws -> Partition? {
         guard plan.partitionRound != nil, let partitionable = servers.partitionable else { return nil }
-        return try await Partition(partitionable, plan, how) { [feed] event in feed.yield(.ensemble(event)) }
+        return try await Partition(partitionable, plan, workerClient) { [feed] event in feed.yield(.ensemble(event)) }
     }
 
     private func work(
         _ clients: [ZooKeeperClient],
-        _ how: WorkerClient,
+        _ workerClient: WorkerClient,
         _ ensemble: TestEnsemble?,
         _ partition: Partition?
     ) async throws {
         let locks = try clients.map { try $0.lock(plan.path) }
         if let partition {
-            async let ensembleIsWhole: Void = partition.run()
-            await takeTurns(locks, how) { [feed] event in
+            async let ensembleRestored: Void = partition.run()
+            await takeTurns(locks, workerClient) { [feed] event in
                 feed.yield(.event(event))
                 partition.note(event)
             }
             partition.workersAreDone()
-            return await ensembleIsWhole
+            return await ensembleRestored
         }
         guard let leaderKillTurn = plan.leaderKillTurn, let ensemble else {
-            return await takeTurns(locks, how) { [feed] event in feed.yield(.event(event)) }
+            return await takeTurns(locks, workerClient) { [feed] event in feed.yield(.event(event)) }
         }
         let (turns, turn) = AsyncStream.makeStream(of: Void.self)
         let kill = LeaderKill(ensemble: ensemble) { [feed] event in feed.yield(.ensemble(event)) }
-        async let ensembleIsWhole: Void = kill.run(atTurn: leaderKillTurn, of: turns)
-        await takeTurns(locks, how) { [feed] event in
+        async let ensembleRestored: Void = kill.run(atTurn: leaderKillTurn, of: turns)
+        await takeTurns(locks, workerClient) { [feed] event in
             feed.yield(.event(event))
             if case .acquired = event.kind { turn.yield() }
         }
         turn.finish()
-        await ensembleIsWhole
+        await ensembleRestored
     }
 
     private func takeTurns(
         _ locks: [DistributedLock],
-        _ how: WorkerClient,
+        _ workerClient: WorkerClient,
         report: @escaping @Sendable (Event) -> Void
     ) async {
         await withTaskGroup { group in
@@ -92,7 +93,7 @@ struct Demonstration: Sendable {
                 let process = WorkerProcess(
                     assignment: Assignment(
                         worker: worker(Plan.crashingWorker, crashRound: crashRound),
-                        client: how,
+                        client: workerClient,
                         path: plan.path
                     )
                 )

@@ -7,15 +7,15 @@ import ZooKeeper
 struct FairQueue: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fair-queue",
-        abstract: "Workers take one distributed lock in strict order of arrival, and a judge looks on.",
-        // Without the subcommand, which is for this program alone.
+        abstract: "Runs workers that contend for one distributed lock, and checks that they get it in FIFO order.",
+        // Omits the subcommand, which is for internal use.
         usage: "fair-queue [<options>]",
         discussion: """
-            In a terminal the queue is drawn live; piped, each event is a line.
+            In a terminal, the queue is drawn live. When the output is piped, each event is printed on one line.
 
-            Exit status: 0 when all went by the rules; 1 when somebody was served out of turn, two held at once, \
-            tokens did not rise, a worker failed or the recovery from a crash took too long; 2 when the run could \
-            not begin; 64 for a wrong command line; 130 after Ctrl-C.
+            Exit status: 0 if all checks passed; 1 if the lock was granted out of order, two workers held it at the \
+            same time, fencing tokens did not increase, a worker failed, or recovery from a crash took too long; 2 if \
+            the run could not start; 64 for invalid arguments; 130 after Ctrl-C.
             """,
         subcommands: [CrashingWorkerCommand.self]
     )
@@ -49,7 +49,7 @@ struct FairQueue: AsyncParsableCommand {
         } catch let error as ZooKeeperError where error.code == .invalidConnectString {
             throw ValidationError("--servers '\(options.servers ?? "")': \(error.detail)")
         } catch {
-            complain("fair-queue: \(error)")
+            printError("fair-queue: \(error)")
             throw ExitCode(2)
         }
         guard summary?.isGood == true else { throw ExitCode(1) }
@@ -60,7 +60,7 @@ struct FairQueue: AsyncParsableCommand {
         while (try? await Task.sleep(for: interval)) != nil { feed.yield(.tick) }
     }
 
-    private func complain(_ text: String) {
+    private func printError(_ text: String) {
         Terminal.write(text + "\n", to: STDERR_FILENO)
     }
 }

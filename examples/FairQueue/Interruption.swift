@@ -2,47 +2,50 @@ import Glibc
 import Locking
 import ZooKeeper
 
-/// That the process was asked to end.
+/// A signal that interrupted the run.
 struct Interruption: Sendable {
     var signal: Int32
     var instant: ContinuousClock.Instant
 
-    /// As shells have it.
+    /// The exit status that shells use for a process terminated by this signal.
     var exitStatus: Int32 { 128 + signal }
 
-    /// Runs `body` in a task that is cancelled by the first of these signals, or at the end of standard input. Whoever
-    /// is not done two seconds after that end, or asks twice by a signal, ends at once. To be called once in a process.
+    /// Runs `body` in a task that is cancelled by the first of `signals` or, if `endOfInput` is set, when standard
+    /// input is closed.
+    ///
+    /// The process exits immediately on a second signal, or if it is still running two seconds after standard input was
+    /// closed. Call this only once per process.
     static func cancelling<R: Sendable>(
         signals: [Int32],
         endOfInput: Bool = false,
         onAbort: @escaping @Sendable () -> Void = {},
         _ body: @escaping @Sendable () async -> R
     ) async -> (result: R, interruption: Interruption?) {
-        let caught = Caught()
+        let caught = FirstInterruption()
         let task = Task { await body() }
         let pipe = signalPipe
         for number in signals {
             Glibc.signal(number) { number in
-                // Nothing else is allowed here; whoever waits at the other end does the rest.
+                // Only async-signal-safe calls are allowed here. The thread that reads the pipe does the rest.
                 var byte = UInt8(truncatingIfNeeded: number)
                 let before = errno
                 _ = write(signalPipe.writer, &byte, 1)
                 errno = before
             }
         }
-        // A thread, and no source of Dispatch: those crash now and then on Linux while they are taken down.
+        // Use a thread, because Dispatch sources occasionally crash on Linux while they are being torn down.
         DetachedThread.start("interruption") {
             wait(pipe.reader, endOfInput: endOfInput) { event in
                 switch event {
                 case .signal(let number):
-                    guard caught.keep(Interruption(signal: number, instant: .now)) else {
+                    guard caught.record(Interruption(signal: number, instant: .now)) else {
                         onAbort()
                         _exit(128 + number)
                     }
                 case .endOfInput:
                     break
-                case .outOfTime:
-                    // The servers may be gone together with whoever started this process.
+                case .timedOut:
+                    // The servers may have exited with the parent process, so a clean shutdown may never finish.
                     _exit(1)
                 }
                 task.cancel()
@@ -51,13 +54,13 @@ struct Interruption: Sendable {
         return (await task.value, caught.interruption)
     }
 
-    private final class Caught: Sendable {
+    private final class FirstInterruption: Sendable {
         private let first = Locked<Interruption?>(nil)
 
         var interruption: Interruption? { first.withLock { $0 } }
 
-        /// - Returns: whether it is the first one.
-        func keep(_ interruption: Interruption) -> Bool {
+        /// Records the interruption unless one is already recorded, and returns whether this one is the first.
+        func record(_ interruption: Interruption) -> Bool {
             first.withLock { first in
                 guard first == nil else { return false }
                 first = interruption
@@ -66,19 +69,19 @@ struct Interruption: Sendable {
         }
     }
 
-    private enum Occurrence {
+    private enum WaitEvent {
         case signal(Int32)
         case endOfInput
-        case outOfTime
+        case timedOut
     }
 
-    private static func wait(_ signals: Int32, endOfInput: Bool, _ handle: (Occurrence) -> Void) {
+    private static func wait(_ signals: Int32, endOfInput: Bool, _ handle: (WaitEvent) -> Void) {
         var descriptors = [pollfd(fd: signals, events: Int16(POLLIN), revents: 0)]
         if endOfInput { descriptors.append(pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)) }
         var milliseconds: Int32 = -1
         while true {
             let count = poll(&descriptors, nfds_t(descriptors.count), milliseconds)
-            if count == 0 { handle(.outOfTime) }
+            if count == 0 { handle(.timedOut) }
             guard count > 0 else { continue }
             var byte: UInt8 = 0
             if descriptors[0].revents != 0, read(signals, &byte, 1) == 1 { handle(.signal(Int32(byte))) }
@@ -91,13 +94,13 @@ struct Interruption: Sendable {
     }
 }
 
-/// Where the handler of signals writes their numbers. A handler can capture nothing.
+/// The pipe to which the signal handler writes signal numbers. It is global because a handler cannot capture context.
 private let signalPipe: (reader: Int32, writer: Int32) = {
     var descriptors: [Int32] = [-1, -1]
     pipe(&descriptors)
     for descriptor in descriptors {
         _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        // A handler that had to wait would hold up whatever it interrupted.
+        // A handler that blocked would stall the thread that it interrupted.
         _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
     }
     return (descriptors[0], descriptors[1])

@@ -1,13 +1,14 @@
 import ZooKeeperTestKit
 
-/// Kills the leader of an ensemble in the middle of a run, and makes the ensemble whole again.
+/// Kills the ensemble's leader in the middle of a run, and restarts it after a new leader is elected.
 struct LeaderKill: Sendable {
     var ensemble: TestEnsemble
     var report: @Sendable (EnsembleEvent) -> Void
 
-    /// Kills the member that leads when the given number of turns has begun, waits until another one leads, and starts the
-    /// killed one again. Returns when it serves, or when the turns end before that number. What goes wrong is told as an
-    /// event.
+    /// Kills the leader when the given turn begins, waits for a new leader, and restarts the killed server.
+    ///
+    /// Returns when that server is serving again, or when `turns` ends before the given turn. Failures are reported as
+    /// events.
     func run(atTurn turn: Int, of turns: AsyncStream<Void>) async {
         var begun = 0
         for await _ in turns {
@@ -22,7 +23,7 @@ struct LeaderKill: Sendable {
             let killed = ContinuousClock.now
             try await leader.kill()
             report(EnsembleEvent(member: member, instant: killed, kind: .leaderKilled))
-            // Not before another one leads: with the old one back at once it would be a restart, and no loss.
+            // Wait for a new leader first. Restarting the old one immediately would test a restart, not a failover.
             let next = try await ensemble.leader()
             report(EnsembleEvent(member: next.memberNumber ?? 0, instant: .now, kind: .leaderElected))
             try await leader.restart()

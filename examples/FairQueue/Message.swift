@@ -1,22 +1,22 @@
-/// What the workers' side tells the side that watches.
+/// A message from the running demonstration to the ``RunObserver``.
 enum Message: Sendable {
     case stage(Stage)
     case event(Event)
     case ensemble(EnsembleEvent)
-    /// Time has passed: durations on the screen have grown.
+    /// A timer tick, which updates the elapsed times on the screen.
     case tick
 
     enum Stage: Equatable, Sendable {
-        /// That many, of its own.
+        /// The given number of temporary servers are starting.
         case startingServers(Int)
         case connecting
-        /// The workers begin.
+        /// The workers are starting.
         case running(Start)
     }
 
     struct Start: Equatable, Sendable {
         var instant: ContinuousClock.Instant
-        /// How long after a crash the next one must have the lock.
+        /// The maximum time allowed between a crash and the next acquisition.
         var recoveryBound: Duration
     }
 }

@@ -2,37 +2,38 @@ import ArgumentParser
 import ToolArguments
 import ZooKeeper
 
-/// The command line.
+/// The command-line options.
 struct Options: ParsableArguments {
     @Option(
         help: .init(
-            "Use these servers instead of one that is started for the run.",
+            "Connect to these servers instead of starting a temporary one.",
             valueName: "host:port,...[/chroot]"
         )
     )
     var servers: String?
 
-    @Flag(help: "Start an ensemble of three servers for the run, instead of one.")
+    @Flag(help: "Start a temporary ensemble of three servers instead of a single server.")
     var ensemble = false
 
-    @Option(help: "How many workers there are, each with a session of its own.")
+    @Option(help: "The number of workers. Each has its own session.")
     var workers = 6
 
-    @Option(help: "How often each worker takes the lock.")
+    @Option(help: "The number of times each worker acquires the lock.")
     var rounds = 3
 
     @Option(
-        help: .init("How long each holds it: 300ms, 2s, 0 (default: 300ms).", valueName: "duration"),
+        help: .init(
+            "How long a worker holds the lock, such as 300ms, 2s or 0 (default: 300ms).", valueName: "duration"),
         transform: Duration.init(argument:)
     )
     var hold = Duration.milliseconds(300)
 
-    @Option(help: "The lock.")
+    @Option(help: "The path of the lock.")
     var path = "/fair-queue/demo"
 
     @Option(
         help: .init(
-            "How long the servers keep the session of a worker that is silent (default: 3s, with --ensemble 6s, with --partition 2s, with --servers 12s).",
+            "The session timeout of each worker (default: 3s; 6s with --ensemble; 2s with --partition; 12s with --servers).",
             valueName: "duration"
         ),
         transform: Duration.init(argument:)
@@ -41,14 +42,14 @@ struct Options: ParsableArguments {
 
     @Option(
         help: .init(
-            "The tickTime of --servers, a part of the bound on the recovery (default: 2s).",
+            "The tickTime of --servers, used to calculate the time limit for crash recovery (default: 2s).",
             valueName: "duration"
         ),
         transform: Duration.init(argument:)
     )
     var tickTime: Duration?
 
-    @Flag(help: "Run worker 1 as a process of its own, and kill -9 it while it holds the lock.")
+    @Flag(help: "Run worker 1 in a separate process, and kill -9 it while it holds the lock.")
     var crash = false
 
     @Flag(help: "Kill -9 the leader of the ensemble in the middle of the run (implies --ensemble).")
@@ -56,72 +57,77 @@ struct Options: ParsableArguments {
 
     @Flag(
         help: .init(
-            "Cut the follower of worker 1 off from the other servers while that worker holds the lock (implies --ensemble).",
+            "Partition worker 1's server, a follower, from the others while the worker holds the lock (implies --ensemble).",
             discussion: """
-                The worker keeps the lock until it is told to stop, which is before the leader gives the lock away. When \
-                the servers reach each other again it takes the rest of its turns; the one that was cut short counts.
+                The worker holds the lock until it is notified to stop, which happens before the leader expires its \
+                session. After the partition heals, it takes its remaining turns. The interrupted turn counts as taken.
                 """
         )
     )
     var partition = false
 
-    @Flag(help: "Write one JSON object a line, for programs.")
+    @Flag(help: "Print one JSON object per line.")
     var json = false
 
     mutating func validate() throws {
-        func demand(_ condition: Bool, _ message: String) throws {
+        func require(_ condition: Bool, _ message: String) throws {
             guard condition else { throw ValidationError(message) }
         }
-        try demand((1...500).contains(workers), "--workers \(workers): 1 to 500")
-        try demand((1...100_000).contains(rounds), "--rounds \(rounds): 1 to 100000")
-        try demand(hold <= .seconds(3600), "--hold \(hold.brief): at most an hour")
-        try demand(!crash || workers >= 2, "--crash needs a second worker, who gets the lock next: --workers 2 or more")
-        try demand(servers == nil || !ensemble, "--ensemble starts servers of its own: not with --servers")
-        try demand(servers == nil || !killLeader, "--kill-leader kills servers of its own only: not with --servers")
-        try demand(
-            !crash || !killLeader, "--kill-leader and --crash: one at a time, so that its figure means something")
-        try demand(
-            !killLeader || hold * (workers * rounds / 2) >= Self.shortestHalf,
-            "--kill-leader: the run would be over before; half of it has to last \(Self.shortestHalf.brief): "
-                + "a longer --hold, or more --rounds"
+        try require((1...500).contains(workers), "--workers \(workers): must be from 1 to 500")
+        try require((1...100_000).contains(rounds), "--rounds \(rounds): must be from 1 to 100000")
+        try require(hold <= .seconds(3600), "--hold \(hold.brief): must be at most an hour")
+        try require(
+            !crash || workers >= 2, "--crash needs a second worker to acquire the lock next; use --workers 2 or more")
+        try require(
+            servers == nil || !ensemble, "--ensemble starts its own servers, so it cannot be combined with --servers")
+        try require(
+            servers == nil || !killLeader,
+            "--kill-leader only kills temporary servers, so it cannot be combined with --servers")
+        try require(
+            !crash || !killLeader, "--kill-leader cannot be combined with --crash; measure one fault at a time")
+        try require(
+            !killLeader || hold * (workers * rounds / 2) >= Self.minimumHalfDuration,
+            "--kill-leader: the run is too short; half of it must last at least \(Self.minimumHalfDuration.brief), "
+                + "so increase --hold or --rounds"
         )
-        try validatePartition(demand)
-        try demand(tickTime == nil || servers != nil, "--tick-time is about --servers")
-        try demand(tickTime ?? .seconds(1) > .zero, "--tick-time 0: more than zero")
+        try validatePartition(require)
+        try require(tickTime == nil || servers != nil, "--tick-time requires --servers")
+        try require(tickTime ?? .seconds(1) > .zero, "--tick-time 0: must be greater than zero")
         if let sessionTimeout {
-            try demand(
+            try require(
                 sessionTimeout >= .seconds(1) && sessionTimeout <= .seconds(600),
-                "--session-timeout \(sessionTimeout.brief): 1 second to 10 minutes"
+                "--session-timeout \(sessionTimeout.brief): must be from 1 second to 10 minutes"
             )
         }
         do {
-            try demand(try NodePath(path) != .root, "--path /: a lock has a name")
+            try require(try NodePath(path) != .root, "--path /: the root cannot be a lock; use a path such as /demo")
         } catch let error as ZooKeeperError {
             throw ValidationError("--path '\(path)': \(error.detail)")
         }
     }
 
-    private func validatePartition(_ demand: (Bool, String) throws -> Void) throws {
+    private func validatePartition(_ require: (Bool, String) throws -> Void) throws {
         guard partition else { return }
-        try demand(servers == nil, "--partition cuts servers of its own only: not with --servers")
-        try demand(!crash, "--partition and --crash: one at a time, so that its figure means something")
-        try demand(!killLeader, "--partition and --kill-leader: one at a time, so that its figure means something")
-        try demand(workers >= 2, "--partition needs a second worker, who gets the lock next: --workers 2 or more")
+        try require(
+            servers == nil, "--partition only isolates temporary servers, so it cannot be combined with --servers")
+        try require(!crash, "--partition cannot be combined with --crash; measure one fault at a time")
+        try require(!killLeader, "--partition cannot be combined with --kill-leader; measure one fault at a time")
+        try require(workers >= 2, "--partition needs a second worker to acquire the lock next; use --workers 2 or more")
         if let sessionTimeout {
-            try demand(
+            try require(
                 Partition.sessionTimeouts.contains(sessionTimeout),
-                "--partition --session-timeout \(sessionTimeout.brief): "
+                "--partition --session-timeout \(sessionTimeout.brief): must be from "
                     + "\(Partition.sessionTimeouts.lowerBound.brief) to \(Partition.sessionTimeouts.upperBound.brief), "
-                    + "so that the session ends before the servers notice the partition"
+                    + "so that the session expires before the servers detect the partition"
             )
         }
     }
 
-    /// From the kill of the leader to the end there has to be time for both to be seen.
-    private static let shortestHalf = Duration.milliseconds(200)
+    /// The minimum duration of half a run, which leaves time to observe both the leader's death and the recovery.
+    private static let minimumHalfDuration = Duration.milliseconds(200)
 
     var plan: Plan {
-        // The middle of the run: there is a before and an after.
+        // Inject faults halfway through, so that the run shows the behaviour both before and after them.
         Plan(
             workers: workers,
             rounds: rounds,

@@ -3,47 +3,47 @@ import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
-/// Cuts the follower of one worker off from the other members while that worker holds the lock, looks on at the leader how
-/// the lock is given away, and makes the ensemble whole again.
+/// Partitions the holder's follower from the rest of the ensemble, observes on the leader when the holder's znode is
+/// deleted, and then heals the partition.
 ///
-/// The follower does not know that it is cut off: it answers the holder's reads and pings all the while. Only the holder's
-/// own lease tells it to stop.
+/// The follower does not know that it is partitioned, so it keeps responding to the holder's reads and pings. Only the
+/// holder's own lease can notify it to stop.
 struct Partition: Sendable {
     let partitionable: PartitionableEnsemble
-    /// The member that is cut off.
+    /// The server to partition.
     let follower: TestServer
     let plan: Plan
     let client: WorkerClient
     let report: @Sendable (EnsembleEvent) -> Void
-    /// The turn's beginning and end; `nil` when there is none.
+    /// The events that begin and end the affected turn. They resolve to `nil` if that turn never happens.
     private let acquired = Promise<Event?>()
     private let ended = Promise<Event?>()
 
-    /// The shortest is four ticks: the shortest for which a lease can promise anything. The longest ends well before a
-    /// follower and its leader give each other up.
+    /// The allowed session timeouts. The minimum is four ticks, below which a lease guarantees nothing. The maximum
+    /// expires well before a follower and its leader drop their connection.
     static let sessionTimeouts = Duration.seconds(2) ... .seconds(5)
 
-    /// How long the cut-off holder goes on, and how long it may take until the lock is given away, before the run is taken
-    /// for one that failed.
+    /// How long the partitioned holder keeps working, and how long to wait for the leader to delete its znode, before
+    /// the run counts as failed.
     static let patience = Duration.seconds(30)
 
     static var configuration: TestEnsemble.Configuration {
         var configuration = TestEnsemble.Configuration()
         configuration.tickTime = .milliseconds(500)
-        // Ten seconds in which the follower goes on answering reads as if nothing had happened.
+        // For ten seconds, the partitioned follower keeps serving reads as if nothing had happened.
         configuration.syncLimit = 20
         return configuration
     }
 
-    /// - Parameter client: how the workers connect, whatever its servers are.
-    /// - Throws: `TestKitError` when the ensemble has no leader; `CancellationError`.
+    /// - Parameter client: The workers' connection settings. The connect string is ignored.
+    /// - Throws: `TestKitError` if the ensemble has no leader, or `CancellationError`.
     init(
         _ partitionable: PartitionableEnsemble,
         _ plan: Plan,
         _ client: WorkerClient,
         report: @escaping @Sendable (EnsembleEvent) -> Void
     ) async throws {
-        // A quorum of three has one.
+        // An ensemble of three with a quorum has at least one follower.
         follower = try await partitionable.ensemble.followers()[0]
         self.partitionable = partitionable
         self.plan = plan
@@ -51,7 +51,8 @@ struct Partition: Sendable {
         self.report = report
     }
 
-    /// How each worker connects: one to the follower alone, so that it stays there; the others to the other members.
+    /// The connection settings of each worker. One worker connects only to the follower, so that it cannot fail over.
+    /// The rest connect to the other servers.
     var clients: [WorkerClient] {
         let others = partitionable.ensemble.members.filter { $0 !== follower }.map(\.connectString)
         return (1...plan.workers).map { worker in
@@ -59,7 +60,7 @@ struct Partition: Sendable {
         }
     }
 
-    /// Takes in what a worker did.
+    /// Records a worker's event.
     func note(_ event: Event) {
         guard event.worker == Plan.cutOffWorker, event.round == plan.partitionRound else { return }
         switch event.kind {
@@ -69,41 +70,41 @@ struct Partition: Sendable {
         }
     }
 
-    /// The workers do nothing more.
+    /// Records that no more worker events will arrive.
     func workersAreDone() {
         acquired.resolve(nil)
         ended.resolve(nil)
     }
 
-    /// Waits for the turn, and cuts its holder off; returns when the ensemble is whole again, or when the worker ends before.
-    /// What goes wrong is told as an event.
+    /// Waits for the planned turn and partitions its holder. Returns after the partition has healed, or if the worker
+    /// finishes first. Failures are reported as events.
     func run() async {
         guard let event = await acquired.valueUnlessCancelled() ?? nil, let place = event.place else { return }
         do {
             let leader = try await partitionable.ensemble.leader()
             guard leader !== follower else {
-                return tell(.memberFailed("it leads by now: nothing was cut off"), of: follower)
+                return emit(.memberFailed("it has become the leader, so it was not partitioned"), of: follower)
             }
             try await ZooKeeperClient.with(observer(of: leader)) { observer in
                 let (_, _, watch) = try await observer.getAndWatch(NodePath(place.node))
-                // In the middle of what it does under the lock.
+                // Start the partition while the worker is in its critical section.
                 try await Task.sleep(until: event.instant + plan.hold, clock: .continuous)
                 guard ended.current == nil else { return }
-                await cutOff(place, leader, watch)
+                await isolateHolder(place, leader, watch)
             }
         } catch {
             fail(error)
         }
     }
 
-    private func cutOff(_ place: Place, _ leader: TestServer, _ watch: Watch) async {
+    private func isolateHolder(_ place: Place, _ leader: TestServer, _ watch: Watch) async {
         await partitionable.isolate(follower)
-        tell(.followerCutOff, of: follower)
+        emit(.followerCutOff, of: follower)
         do {
-            guard let givenAway = try await instant(of: watch) else {
+            guard let deletedAt = try await instant(of: watch) else {
                 throw ZooKeeperError(
                     .requestTimedOut, operation: "watch", path: watch.path,
-                    detail: "the leader did not delete it within \(Self.patience.brief) after the cut")
+                    detail: "the leader did not delete the znode within \(Self.patience.brief) of the partition")
             }
             if let event = await ended.valueUnlessCancelled() ?? nil, case .cancelled(_, let held) = event.kind {
                 let cancellation = Cancellation(
@@ -113,24 +114,24 @@ struct Partition: Sendable {
                     held: held,
                     stopped: event.instant
                 )
-                tell(.gaveAway(cancellation), of: leader, at: givenAway)
+                emit(.gaveAway(cancellation), of: leader, at: deletedAt)
             }
         } catch {
             fail(error)
         }
-        // Also in a cancelled task: a client whose member is cut off would take seconds to close.
+        // Heal even if the task is cancelled, because a client of a partitioned server takes seconds to close.
         await partitionable.heal()
-        tell(.partitionHealed, of: follower)
+        emit(.partitionHealed, of: follower)
     }
 
     private func observer(of leader: TestServer) -> ZooKeeperClient.Configuration {
         var observer = client.connecting(to: leader.connectString)
-        // A busy machine is not to end it while it looks on.
+        // Use a longer timeout so that the observer's session does not expire on a busy machine.
         observer.sessionTimeout = Servers.ensemble.sessionTimeout
         return observer.configuration
     }
 
-    /// When the leader deleted the node, as a client of its own saw it; `nil` when it does not.
+    /// Returns when a client of the leader saw the znode deleted, or `nil` if that does not happen in time.
     private func instant(of watch: Watch) async throws -> ContinuousClock.Instant? {
         try await withThrowingTaskGroup(of: ContinuousClock.Instant?.self) { group in
             group.addTask {
@@ -148,10 +149,10 @@ struct Partition: Sendable {
 
     private func fail(_ error: any Error) {
         guard !Task.isCancelled else { return }
-        tell(.memberFailed("\(error)"), of: follower)
+        emit(.memberFailed("\(error)"), of: follower)
     }
 
-    private func tell(_ kind: EnsembleEvent.Kind, of member: TestServer, at instant: ContinuousClock.Instant = .now) {
+    private func emit(_ kind: EnsembleEvent.Kind, of member: TestServer, at instant: ContinuousClock.Instant = .now) {
         report(EnsembleEvent(member: member.memberNumber ?? 0, instant: instant, kind: kind))
     }
 }

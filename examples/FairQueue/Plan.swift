@@ -1,30 +1,31 @@
-/// What the workers do.
+/// The parameters of a run.
 struct Plan: Equatable, Sendable {
     var workers = 6
-    /// How often each worker takes the lock.
+    /// The number of times each worker acquires the lock.
     var rounds = 3
-    /// How long each holds it.
+    /// How long a worker holds the lock.
     var hold = Duration.milliseconds(300)
     var path = "/fair-queue/demo"
-    /// The round in which the first worker is killed while it holds; `nil` for no crash.
+    /// The round in which the first worker is killed while holding the lock, or `nil` for no crash.
     var crashRound: Int?
-    /// The turn, counted over all workers from 1, during which the leader of the ensemble is killed; `nil` for no kill.
+    /// The turn during which the ensemble's leader is killed, counted from 1 across all workers, or `nil` for no kill.
     var leaderKillTurn: Int?
-    /// The round in which the follower of the first worker is cut off while that worker holds; `nil` for no partition.
+    /// The round in which the first worker's follower is partitioned while the worker holds the lock, or `nil` for no
+    /// partition.
     var partitionRound: Int?
 
-    /// The worker that is a process of its own where there is a crash. It is the first to enter, so that others wait
-    /// behind it when it dies.
+    /// The worker that runs in a separate process if a crash is planned. It joins the queue first, so that others are
+    /// waiting behind it when it is killed.
     static let crashingWorker = 1
 
-    /// The worker whose follower is cut off where there is a partition; the first to enter, for the same reason.
+    /// The worker whose follower is isolated if a partition is planned. It also joins the queue first.
     static let cutOffWorker = 1
 
-    /// Twice what a whole round takes, and time for sessions to end and leaders to be elected.
+    /// Twice the duration of a full round, plus time for session expiry and leader election.
     var patience: Duration { hold * workers * 2 + .seconds(60) }
 
-    /// How many acquisitions there are to be. A crashed worker makes no more; one that was cut off comes back for the rest of its
-    /// turns, and the one in which it was told to stop counts, since it had the lock.
+    /// The expected number of acquisitions. A crashed worker takes no further turns. A partitioned worker takes its
+    /// remaining turns later, and its interrupted turn counts because it did acquire the lock.
     var acquisitions: Int {
         workers * rounds - (crashRound.map { rounds - $0 } ?? 0)
     }

@@ -1,28 +1,28 @@
 import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
-/// Which servers a run uses.
+/// The servers that a run uses.
 enum Servers: Sendable {
-    /// A server of its own, thrown away afterwards.
+    /// A temporary server that is removed after the run.
     case embedded
-    /// An ensemble of its own, thrown away afterwards.
+    /// A temporary ensemble that is removed after the run.
     case ensemble
-    /// The same, with members that can be cut off from each other, and that take long to notice it.
+    /// A temporary ensemble whose members can be partitioned from each other and are slow to detect it.
     case partitionable
-    /// Somebody's ensemble.
+    /// Existing servers that the user specified.
     case given(connectString: String, tickTime: Duration)
 
-    /// Servers that are up, as far as is known.
+    /// Servers that were started here or are assumed to be running.
     struct Running: Sendable {
         var connectString: String
         var tickTime: Duration
-        /// Where it is one of our own.
+        /// The temporary ensemble, if one was started.
         var ensemble: TestEnsemble?
-        /// Where that can be partitioned.
+        /// The same ensemble, if it can be partitioned.
         var partitionable: PartitionableEnsemble?
     }
 
-    /// How many are started for the run.
+    /// The number of servers to start for the run.
     var ownCount: Int {
         switch self {
         case .embedded: 1
@@ -31,7 +31,7 @@ enum Servers: Sendable {
         }
     }
 
-    /// Runs `body` with the servers up, and takes down afterwards what was started here.
+    /// Starts any temporary servers, runs `body`, and then stops them.
     func with<R: Sendable>(_ body: (Running) async throws -> R) async throws -> R {
         switch self {
         case .embedded:
@@ -65,9 +65,12 @@ enum Servers: Sendable {
         }
     }
 
-    /// Short with a server of our own, so that nobody waits long for the end of a crashed session; longer with an ensemble,
-    /// so that sessions outlive an election, and a first attempt to reconnect that fails slowly; short for a partition, which
-    /// nobody is to notice before they end; else that of the client.
+    /// The default session timeout.
+    ///
+    /// It is short for a single server, so that a crashed worker's session expires quickly. It is longer for an
+    /// ensemble, so that sessions survive an election plus one slow, failed attempt to reconnect. It is short for a
+    /// partition, so that the session expires before the servers detect the partition. For existing servers, it is the
+    /// client's default.
     var sessionTimeout: Duration {
         switch self {
         case .embedded: .seconds(3)
@@ -77,6 +80,6 @@ enum Servers: Sendable {
         }
     }
 
-    /// The tick of servers as they are shipped.
+    /// The `tickTime` in ZooKeeper's sample configuration.
     static let usualTickTime = Duration.seconds(2)
 }

@@ -4,28 +4,28 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// One candidate: start several, in several terminals or on several machines, and end the one that leads.
+/// One candidate in an election. Start several in different terminals or on different machines, then stop the leader.
 @main
 struct Candidate: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "leader-election",
-        abstract: "A service that runs once: one candidate of an election, which works while it leads.",
+        abstract: "Joins a leader election as one candidate, and does periodic work while it is the leader.",
         discussion: """
-            Ctrl-C resigns, and the next one leads at once. After a kill -9 the next one leads when the session is over. Where standard \
-            input is a pipe, its end is the end of the candidate.
+            Ctrl-C resigns, and the next candidate takes over immediately. After a kill -9, the next candidate takes \
+            over when the session expires. If standard input is a pipe, the candidate exits when the pipe is closed.
             """)
 
-    @Option(help: .init("The servers.", valueName: "host:port,..."))
+    @Option(help: .init("The ZooKeeper servers.", valueName: "host:port,..."))
     var servers = "localhost:2181"
 
-    @Option(help: .init("The election.", valueName: "path"))
+    @Option(help: .init("The path of the election.", valueName: "path"))
     var election = "/examples/leader"
 
-    @Option(help: .init("What the others see of this candidate (default: its process id).", valueName: "text"))
+    @Option(help: .init("The name shown to other candidates (default: the process ID).", valueName: "text"))
     var name: String?
 
     @Option(
-        help: .init("How long the servers wait for a silent leader.", valueName: "duration"),
+        help: .init("How long the servers wait for an unresponsive leader.", valueName: "duration"),
         transform: Duration.init(argument:))
     var sessionTimeout = Duration.seconds(12)
 
@@ -34,7 +34,7 @@ struct Candidate: AsyncParsableCommand {
     var every = Duration.seconds(1)
 
     @Option(
-        help: .init("Write to the end of this file, line by line, instead of to standard output.", valueName: "file"))
+        help: .init("Append output to this file instead of writing to standard output.", valueName: "file"))
     var report: String?
 
     func run() async throws {
@@ -46,38 +46,38 @@ struct Candidate: AsyncParsableCommand {
             return file
         }
         let (service, servers) = (self, self.servers)
-        let life = Task {
+        let task = Task {
             var configuration = ZooKeeperClient.Configuration(servers: servers)
             configuration.sessionTimeout = sessionTimeout
             try await ZooKeeperClient.with(configuration) { client in
-                try await service.stand(client) { Terminal.write($0 + "\n", to: output ?? STDOUT_FILENO) }
+                try await service.participate(client) { Terminal.write($0 + "\n", to: output ?? STDOUT_FILENO) }
             }
         }
-        EndOfCandidate().await { life.cancel() }
-        try await life.value
+        EndOfCandidate().await { task.cancel() }
+        try await task.value
     }
 
-    private func stand(_ client: ZooKeeperClient, _ say: @escaping @Sendable (String) -> Void) async throws {
+    private func participate(_ client: ZooKeeperClient, _ log: @escaping @Sendable (String) -> Void) async throws {
         let me = name ?? "\(getpid())"
         var options = LeaderElection.Options()
         options.label = me
         options.data = Array(me.utf8)
         let election = try client.election(election, options: options)
-        // Whom to ask, for those that do not lead.
-        let onlooker = Task {
+        // Followers track the current leader so that they know where to send requests.
+        let observer = Task {
             for try await leader in election.leaders where leader?.label != me {
-                say("\(me) follows \(leader.map { String(decoding: $0.data, as: UTF8.self).plain } ?? "nobody")")
+                log("\(me) follows \(leader.map { String(decoding: $0.data, as: UTF8.self).plain } ?? "nobody")")
             }
         }
-        defer { onlooker.cancel() }
+        defer { observer.cancel() }
         try await election.run { lease in
             while true {
-                // The work; whatever it writes to refuses older tokens.
+                // Real work goes here. The resource that it writes to should reject stale tokens.
                 try lease.checkHeld()
-                say("\(me) leads \(lease.fencingToken)")
+                log("\(me) leads \(lease.fencingToken)")
                 try await Task.sleep(for: every)
             }
         }
-        say("\(me) has resigned")
+        log("\(me) has resigned")
     }
 }

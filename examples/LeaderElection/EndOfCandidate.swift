@@ -2,12 +2,12 @@ import Dispatch
 import Glibc
 import ZooKeeper
 
-/// Ctrl-C, SIGTERM, and the end of a pipe.
+/// Listens for Ctrl-C, SIGTERM, and the closing of a pipe on standard input.
 struct EndOfCandidate {
-    /// Calls `handler` at the first of them; the second one ends the process.
+    /// Calls `handler` on the first of these events. Sending the same signal again terminates the process.
     func await(_ handler: @escaping @Sendable () -> Void) {
         for number in [SIGINT, SIGTERM] {
-            // The source gets it instead, whatever thread the signal comes to.
+            // Ignore the signal so that the Dispatch source handles it, whichever thread it is delivered to.
             signal(number, SIG_IGN)
             let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
             source.setEventHandler { [source] in
@@ -23,7 +23,7 @@ struct EndOfCandidate {
             var byte: UInt8 = 0
             while read(STDIN_FILENO, &byte, 1) > 0 {}
             handler()
-            // The servers may be gone together with whoever started this process.
+            // The servers may have exited with the parent process, so a clean shutdown may never finish.
             sleep(2)
             _exit(1)
         }

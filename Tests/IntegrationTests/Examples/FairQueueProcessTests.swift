@@ -5,7 +5,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// The demonstration as users run it: a process that starts others.
+/// Runs `fair-queue` as a user would, as a process that starts its own child processes.
 @Suite struct FairQueueProcessTests {
     private struct Line: Decodable {
         var event: String
@@ -31,14 +31,14 @@ import ZooKeeperTestKit
         try output.split(separator: "\n").map { try JSONDecoder().decode(Line.self, from: Data($0.utf8)) }
     }
 
-    @Test(.weighty) func twelveWorkersTakeTurnsOnAServerOfTheUsers() async throws {
+    @Test(.weighty) func twelveWorkersTakeTurnsOnExistingServer() async throws {
         let server = try await SharedServer.server.value
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
             "--servers", server.connectString, "--workers", "12", "--rounds", "5", "--hold", "5ms", "--json",
         ])
         #expect(status == .exited(0), "\(error)")
         let lines = try lines(output)
-        // Judged again here, from the events alone.
+        // Verify the result independently, using only the events.
         let acquired = lines.filter { $0.event == "acquired" }
         let tokens = acquired.compactMap(\.token)
         #expect(tokens.count == 60)
@@ -56,8 +56,7 @@ import ZooKeeperTestKit
         #expect(summary.tokensRising == true)
     }
 
-    @Test(.alone, .allowsForLateness(of: .milliseconds(200))) func theQueueGoesOnAfterTheHolderWasKilled() async throws
-    {
+    @Test(.alone, .allowsForLateness(of: .milliseconds(200))) func queueResumesAfterHolderIsKilled() async throws {
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
             "--crash", "--hold", "20ms", "--json",
         ])
@@ -67,11 +66,11 @@ import ZooKeeperTestKit
         #expect(summary.fifoViolations == 0)
         #expect(summary.overlaps == 0)
         let (recovery, bound) = (try #require(summary.recoveryMs), try #require(summary.recoveryBoundMs))
-        print("the next holder came \(recovery) ms after the kill, bound \(bound) ms")
+        print("the next worker acquired the lock \(recovery) ms after the kill, limit \(bound) ms")
         #expect(recovery <= bound)
     }
 
-    @Test(.weighty, .allowsForLateness(of: .milliseconds(200))) func aHolderThatIsCutOffStopsBeforeTheLockIsGivenAway()
+    @Test(.weighty, .allowsForLateness(of: .milliseconds(200))) func partitionedHolderStopsBeforeItsZnodeIsDeleted()
         async throws
     {
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
@@ -82,9 +81,9 @@ import ZooKeeperTestKit
         let cancelled = try #require(lines.first { $0.event == "cancelled" })
         #expect(lines.count { $0.event == "cancelled" } == 1)
         let margin = try #require(cancelled.marginMs)
-        print("the holder had stopped \(margin) ms before the leader deleted its node")
+        print("the holder stopped \(margin) ms before the leader deleted its node")
         #expect(margin > 0)
-        // The cut comes first; the next one gets the lock after the holder has stopped.
+        // The partition comes first, then the holder stops, and only then does the next worker acquire the lock.
         let stopped = try #require(cancelled.timeMs)
         let cut = try #require(lines.first { $0.event == "followerCutOff" }?.timeMs)
         #expect(cut < stopped)
@@ -92,7 +91,7 @@ import ZooKeeperTestKit
             lines.first { $0.event == "acquired" && ($0.token ?? 0) > (cancelled.token ?? .max) })
         #expect(try #require(next.timeMs) > stopped)
         #expect(next.worker != cancelled.worker)
-        // The worker comes back.
+        // The worker takes its remaining turns after the partition heals.
         #expect(lines.contains { $0.event == "partitionHealed" })
         #expect(lines.count { $0.event == "acquired" && $0.worker == cancelled.worker } == 3)
         #expect(lines.count { $0.event == "released" } == 17)
@@ -106,9 +105,9 @@ import ZooKeeperTestKit
     }
 
     @Test(.weighty, arguments: [Signal.kill, .interrupt, .terminate])
-    func nothingIsLeftWhenItIsKilled(signal: Signal) async throws {
+    func signalLeavesNoProcessesOrFilesBehind(signal: Signal) async throws {
         let program = try BuiltProgram("fair-queue")
-        // With the directory of temporary files in the environment of everything that is started, and on the command lines.
+        // A unique TMPDIR identifies every child process, because it appears in their environments and command lines.
         let directory =
             FileManager.default.temporaryDirectory.path + "/fair-queue-test-\(UInt64.random(in: 0 ... .max))"
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false)
@@ -127,7 +126,7 @@ import ZooKeeperTestKit
             return hasBegun
         }
         #expect(result.closureResult)
-        // The guardian cleans up after the death of its owner: soon, not at once.
+        // The guardian cleans up asynchronously after its owner dies, so poll for a while.
         let deadline = ContinuousClock.now + .seconds(10)
         var left = ["?"]
         while ContinuousClock.now < deadline, !left.isEmpty {
@@ -140,7 +139,7 @@ import ZooKeeperTestKit
         try FileManager.default.removeItem(atPath: directory)
     }
 
-    /// Whether the process has lost its parent.
+    /// Returns whether the process has been reparented to init.
     private func isOrphan(_ pid: Int32) -> Bool {
         guard let status = try? String(contentsOfFile: "/proc/\(pid)/status", encoding: .utf8) else { return false }
         return status.contains("\nPPid:\t1\n")

@@ -1,4 +1,4 @@
-/// The characters that the screen is drawn with.
+/// The characters used to draw the live view.
 struct Glyphs: Equatable, Sendable {
     var full: String
     var empty: String

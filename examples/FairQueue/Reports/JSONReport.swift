@@ -1,39 +1,44 @@
 import ToolArguments
 
-/// One JSON object a line, and nothing else, on standard output.
+/// Writes one JSON object per line to standard output, and nothing else.
 ///
-/// Every event has `event`, `worker`, `round` (from 1) and `timeMs` since the start; all but `failed` have `node` (the
-/// full path of the contender's znode) and `token`. Times are in milliseconds, as decimal numbers. Lines come in the
-/// order in which things were learned; `timeMs` says when they happened.
+/// Every worker event has `event`, `worker`, `round` (starting at 1) and `timeMs` (time since the start). All except
+/// `failed` also have `node` (the full path of the contender's znode) and `token`. Times are decimal numbers of
+/// milliseconds. Lines are written in the order in which events were received; `timeMs` gives the time at which they
+/// happened.
 ///
-/// | event | further keys |
+/// | Event | Additional keys |
 /// |---|---|
-/// | `queued` | `ahead`: how many are in front |
-/// | `acquired` | `waitMs` from the call to the grant; after a crash, once: `recoveryMs` since the kill, `recoveryBoundMs` |
+/// | `queued` | `ahead` (the number of contenders in front) |
+/// | `acquired` | `waitMs` (from the call to the grant). The first acquisition after a crash also has `recoveryMs` (since the kill) and `recoveryBoundMs`. |
 /// | `released` | `holdMs` |
-/// | `lost` | `holdMs`; the lease was over before the worker released it |
-/// | `crashed` | `holdMs`, `killedMs` (when it was killed; `timeMs` is when it was gone), `recoveryBoundMs` |
-/// | `cancelled` | `holdMs`, `deletedMs` (when the leader deleted the znode; `timeMs` is when the worker had stopped), `marginMs` from the one to the other: told when both are known |
-/// | `failed` | `reason`; nothing more comes from this worker |
+/// | `lost` | `holdMs`. The lease ended before the worker released it. |
+/// | `crashed` | `holdMs`, `killedMs` (when the process was killed) and `recoveryBoundMs`. `timeMs` is when it had exited. |
+/// | `cancelled` | `holdMs`, `deletedMs` (when the leader deleted the znode) and `marginMs` (`deletedMs` minus `timeMs`, which is when the worker stopped). Written once both times are known. |
+/// | `failed` | `reason`. This is the worker's last event. |
 ///
-/// A worker that was `cancelled` takes the rest of its turns later; that one is over, and counts as an acquisition.
+/// A `cancelled` turn counts as an acquisition and is not repeated. The worker takes its remaining turns later.
 ///
-/// What happens to the ensemble has `event`, `member` (from 1) and `timeMs`:
+/// Ensemble events have `event`, `member` (starting at 1) and `timeMs`:
 ///
-/// | event | meaning |
+/// | Event | Meaning |
 /// |---|---|
-/// | `leaderKilled` | the member led, and was killed |
-/// | `leaderElected` | the member leads now |
-/// | `memberRestarted` | the killed member serves again |
-/// | `followerCutOff` | the member follows, and was cut off from the others while worker 1 holds through it |
-/// | `partitionHealed` | that member reaches the others again |
-/// | `memberFailed` | with `reason`: what was to be done with the member did not succeed |
+/// | `leaderKilled` | The member was the leader and was killed. |
+/// | `leaderElected` | The member is the new leader. |
+/// | `memberRestarted` | The killed member is serving again. |
+/// | `followerCutOff` | The member is worker 1's follower and was partitioned while that worker held the lock. |
+/// | `partitionHealed` | The partitioned member can reach the others again. |
+/// | `memberFailed` | An operation on the member failed. `reason` says why. |
 ///
-/// The last line is the `summary`: `ok`, `workers`, `rounds`, `acquisitions`, `expectedAcquisitions`, `fifoViolations`,
-/// `overlaps`, `tokensRising`, `waitMsP50`, `waitMsP99`, `crashes`, `recoveryMs` and `recoveryBoundMs` (`null` without
-/// a crash), `leaderKills`, `pauseMs` (the longest time for which nobody acquired or released after the kill of the
-/// leader, beyond that for which a holder keeps the lock anyhow; `null` without a kill), `partitions`, `cancelled` (how
-/// many), `marginMs` (`null` without a partition), `lost`, `failed` (how many), `interrupted`, `elapsedMs`. There is none when the run could not begin.
+/// The last line is the `summary`, which is omitted if the run could not start. It has these keys:
+///
+/// - `ok`, `workers`, `rounds`, `acquisitions`, `expectedAcquisitions`, `fifoViolations`, `overlaps`, `tokensRising`,
+///   `waitMsP50`, `waitMsP99`, `interrupted` and `elapsedMs`.
+/// - The counts `crashes`, `leaderKills`, `partitions`, `cancelled`, `lost` and `failed`.
+/// - `recoveryMs` and `recoveryBoundMs`, which are `null` without a crash.
+/// - `pauseMs`: the longest time without an acquisition or release after the leader was killed, excluding the planned
+///   hold time. It is `null` if no leader was killed.
+/// - `marginMs`, which is `null` without a partition.
 struct JSONReport: Report {
     private var start: Message.Start?
 
@@ -56,7 +61,7 @@ struct JSONReport: Report {
         Terminal.write(Self.line(summary).text + "\n")
     }
 
-    /// - Returns: `nil` for the end of a holder that was cut off: its line comes with its margin.
+    /// - Returns: `nil` when a partitioned holder stops, because that line is written later, once the margin is known.
     static func line(_ entry: History.Entry, _ start: Message.Start) -> JSONLine? {
         let event = entry.event
         var line = JSONLine(event: event.kind.name, worker: event.worker, round: event.round, place: event.place)

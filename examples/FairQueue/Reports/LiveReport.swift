@@ -1,13 +1,13 @@
 import ToolArguments
 
-/// Draws the queue in the terminal, again and again in the same place.
+/// Draws the queue in the terminal and redraws it in place.
 struct LiveReport: Report {
     private var board: QueueBoard
     private let painter = Painter(isColored: Terminal.wantsColor)
     private let glyphs = Terminal.takesUnicode ? Glyphs.unicode : .ascii
-    /// How many lines the last picture has.
+    /// The number of lines in the last frame.
     private var height = 0
-    /// How wide the window was then.
+    /// The width of the window when the last frame was drawn.
     private var columns = 0
     private var lastDrawn: ContinuousClock.Instant?
 
@@ -17,7 +17,8 @@ struct LiveReport: Report {
 
     var refreshInterval: Duration? { .milliseconds(100) }
     var ownsScreen: Bool { true }
-    /// A burst of events is drawn with the next tick at the latest.
+    /// The minimum time between redraws for worker events. Events that arrive faster are drawn by the next tick at the
+    /// latest.
     private static let shortestInterval = Duration.milliseconds(30)
 
     private static let hideCursor = "\u{1b}[?25l"
@@ -41,7 +42,7 @@ struct LiveReport: Report {
             if let lastDrawn, ContinuousClock.now - lastDrawn < Self.shortestInterval { return }
             draw()
         case .queued, .released:
-            // The next one acquires in a moment: the empty lock between would only flicker.
+            // The next worker is about to acquire the lock, so drawing it as free would only cause flicker.
             break
         }
     }
@@ -62,11 +63,11 @@ struct LiveReport: Report {
             Terminal.write(Self.showCursor)
             return
         }
-        // Without the queue: it is empty now.
+        // Omit the queue, which is now empty.
         let columns = Terminal.size.columns
         let head = [StyledLine(), board.title(glyphs), StyledLine(), board.strip(columns, glyphs), StyledLine()]
         let table = SummaryTable.lines(summary, glyphs) + [StyledLine()]
-        // Lines of the table may wrap in a narrow window: they stay, and nothing is drawn over them.
+        // The table's lines may wrap in a narrow window. That is harmless, because they are never redrawn.
         clear()
         let lines = head.map { $0.cut(to: columns - 1) } + table
         Terminal.write(lines.map { painter.paint($0) + "\n" }.joined() + Self.showCursor)
@@ -80,7 +81,7 @@ struct LiveReport: Report {
         for line in lines { text += Self.clearLine + painter.paint(line) + "\n" }
         height = lines.count
         columns = size.columns
-        // In one write, so that no half picture is ever seen.
+        // Use a single write so that a partial frame is never visible.
         Terminal.write(text + Self.clearBelow)
     }
 
@@ -90,9 +91,9 @@ struct LiveReport: Report {
         height = 0
     }
 
-    /// Goes to where the last picture begins.
+    /// Returns the escape sequence that moves the cursor to the start of the last frame.
     private func top(_ size: Terminal.Size) -> String {
-        // In a window that was made narrower its lines have wrapped: nobody knows how far up that is.
+        // If the window has become narrower, the lines have wrapped and the frame's height is unknown.
         size.columns < columns ? "\u{1b}[H" : "\r\u{1b}[\(height)A"
     }
 }

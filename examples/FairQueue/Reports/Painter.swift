@@ -1,4 +1,4 @@
-/// Turns meaning into the codes of a terminal.
+/// Converts styles to terminal escape codes.
 struct Painter: Sendable {
     var isColored: Bool
 
@@ -23,7 +23,8 @@ struct Painter: Sendable {
         }
     }
 
-    /// Red is kept for what goes wrong; the sixteen colours follow the theme of whoever looks.
+    /// The workers' colours, taken from the 16 ANSI colours so that they follow the user's theme. Red is reserved for
+    /// failures.
     private static let colors = ["36", "33", "35", "32", "34", "96", "93", "95", "92", "94"]
 
     private static func color(_ worker: Int) -> String {

@@ -1,6 +1,6 @@
 import ToolArguments
 
-/// A line for each event, for files and pipes.
+/// Prints one line per event, for output to files and pipes.
 struct PlainReport: Report {
     private var start: Message.Start?
 
@@ -31,11 +31,11 @@ struct PlainReport: Report {
             case .queued(_, let ahead): "\(ahead) ahead"
             case .acquired(let place, let waited):
                 "waited \(waited.brief), token \(place.token)"
-                    + (entry.recovery.map { ", \($0.brief) after the kill (bound \(start.recoveryBound.brief))" } ?? "")
+                    + (entry.recovery.map { ", \($0.brief) after the kill (limit \(start.recoveryBound.brief))" } ?? "")
             case .released(_, let held): "held \(held.brief)"
-            case .lost(_, let held): "lost the lock it had held \(held.brief)"
-            case .cancelled(_, let held): "told to stop, and has, after holding it \(held.brief)"
-            case .crashed(_, let held, _): "killed after \(held.brief) as the holder"
+            case .lost(_, let held): "lost the lock after holding it for \(held.brief)"
+            case .cancelled(_, let held): "stopped as its lease ended, after holding the lock for \(held.brief)"
+            case .crashed(_, let held, _): "killed after holding the lock for \(held.brief)"
             case .failed(let reason): reason
             }
         return time(event.instant, start) + "  worker " + "\(event.worker)".padded(to: 3) + "  round "
@@ -45,16 +45,16 @@ struct PlainReport: Report {
     static func line(_ event: EnsembleEvent, _ start: Message.Start) -> String {
         let what =
             switch event.kind {
-            case .leaderKilled: "killed: it was the leader"
-            case .leaderElected: "leads"
-            case .memberRestarted: "serves again"
-            case .followerCutOff: "cut off from the other members, and does not know: the holder is connected to it"
+            case .leaderKilled: "killed while it was the leader"
+            case .leaderElected: "elected leader"
+            case .memberRestarted: "restarted"
+            case .followerCutOff: "partitioned from the other servers, but still serving the holder"
             case .gaveAway(let cancellation):
-                "gives the lock of worker \(cancellation.worker) away, " + cancellation.comparison(to: event.instant)
-            case .partitionHealed: "reaches the other members again"
+                "expired the session of worker \(cancellation.worker), " + cancellation.comparison(to: event.instant)
+            case .partitionHealed: "reconnected to the other servers"
             case .memberFailed(let reason): "failed: \(reason)"
             }
-        return time(event.instant, start) + "  member " + "\(event.member)".padded(to: 3) + "  " + what
+        return time(event.instant, start) + "  server " + "\(event.member)".padded(to: 3) + "  " + what
     }
 
     private static func time(_ instant: ContinuousClock.Instant, _ start: Message.Start) -> String {
@@ -67,11 +67,11 @@ struct PlainReport: Report {
 }
 
 extension Cancellation {
-    /// `412 ms after it had stopped`.
-    func comparison(to givenAway: ContinuousClock.Instant) -> String {
-        let margin = margin(to: givenAway)
+    /// Describes the margin, for example `412 ms after the worker stopped`.
+    func comparison(to deletedAt: ContinuousClock.Instant) -> String {
+        let margin = margin(to: deletedAt)
         return margin > .zero
-            ? "\(margin.brief) after it had stopped" : "\((.zero - margin).brief) before it had stopped"
+            ? "\(margin.brief) after the worker stopped" : "\((.zero - margin).brief) before the worker stopped"
     }
 }
 

@@ -1,18 +1,18 @@
 import ToolArguments
 
 extension QueueBoard {
-    /// The whole picture.
+    /// Returns all lines of the live view.
     func frame(at now: ContinuousClock.Instant, size: Terminal.Size, glyphs: Glyphs) -> [StyledLine] {
         var lines = [StyledLine(), title(glyphs), StyledLine()]
         if case .running(let start) = stage {
-            // What is drawn besides the rows, and the line on which the cursor stays.
+            // The number of lines other than the worker rows, including the line with the cursor.
             let others = 11
-            lines += [lane(glyphs), StyledLine()]
+            lines += [queueLine(glyphs), StyledLine()]
             lines += rows(at: now, columns: size.columns, limit: max(1, size.rows - others), glyphs)
             lines += [StyledLine(), strip(size.columns, glyphs), progress(at: now, start, size.columns, glyphs)]
             lines += [StyledLine(), incident(at: now, start, glyphs)]
         } else {
-            lines.append(preparation(glyphs))
+            lines.append(startupLine(glyphs))
         }
         return lines.map { $0.cut(to: size.columns - 1) }
     }
@@ -25,7 +25,7 @@ extension QueueBoard {
         return line
     }
 
-    private func preparation(_ glyphs: Glyphs) -> StyledLine {
+    private func startupLine(_ glyphs: Glyphs) -> StyledLine {
         var line = StyledLine("  \(glyphs.spinner[beat % glyphs.spinner.count]) ", .good)
         switch stage {
         case nil, .running: break
@@ -33,18 +33,18 @@ extension QueueBoard {
         case .startingServers(let count):
             line.add("starting an ensemble of \(count) ZooKeeper servers \(glyphs.ellipsis)")
         case .connecting:
-            line.add("connecting \(plan.workers.counting("worker")), each with a session of its own \(glyphs.ellipsis)")
+            line.add("connecting \(plan.workers.counting("worker")), each with its own session \(glyphs.ellipsis)")
         }
         return line
     }
 
-    /// The holder, and behind it the queue.
-    private func lane(_ glyphs: Glyphs) -> StyledLine {
+    /// Shows the holder, followed by the waiters in queue order.
+    private func queueLine(_ glyphs: Glyphs) -> StyledLine {
         let order = order
         var line = StyledLine("  lock ", .faint)
         let holders = order.filter(\.isHolding)
-        if let former = order.first(where: \.isCutShort), recovery == nil, cutOff?.givenAway == nil {
-            line.add("[\(former.worker) \(glyphs.cross)]", .bad)
+        if let stopped = order.first(where: \.isCutShort), recovery == nil, cutOff?.givenAway == nil {
+            line.add("[\(stopped.worker) \(glyphs.cross)]", .bad)
         } else if holders.isEmpty {
             line.add("[ ]", .faint)
         }
@@ -57,7 +57,7 @@ extension QueueBoard {
         return line
     }
 
-    /// Who held so far; the latest where there is no room for all.
+    /// Lists the holders so far. If they do not all fit, only the most recent ones are shown.
     func strip(_ columns: Int, _ glyphs: Glyphs) -> StyledLine {
         let marks = turns.map { turn in
             turn.isCutShort
@@ -97,7 +97,7 @@ extension QueueBoard {
         return String(repeating: glyphs.full, count: full) + String(repeating: glyphs.empty, count: width - full)
     }
 
-    /// All badges are of one width.
+    /// Returns the worker's label, padded so that all labels have the same width.
     func badge(_ worker: Int) -> String {
         "[" + "\(worker)".padded(to: "\(plan.workers)".count, alignment: .right) + "]"
     }

@@ -1,33 +1,33 @@
 import ToolArguments
 
 extension QueueBoard {
-    /// What was done to the run, and what came of it.
+    /// Describes the injected fault and its outcome.
     func incident(
         at now: ContinuousClock.Instant,
         _ start: Message.Start,
         _ glyphs: Glyphs
     ) -> StyledLine {
-        if let cutOffFailure { return StyledLine("  \(glyphs.cross) \(cutOffFailure)", .bad) }
-        if let cutOff { return cutOffReport(cutOff, at: now, glyphs) }
+        if let failure = cutOffFailure { return StyledLine("  \(glyphs.cross) \(failure)", .bad) }
+        if let state = cutOff { return partitionReport(state, at: now, glyphs) }
         return leaderLoss.map { leaderReport($0, at: now, glyphs) } ?? crashReport(start, glyphs)
     }
 
     private func leaderReport(_ loss: LeaderLoss, at now: ContinuousClock.Instant, _ glyphs: Glyphs) -> StyledLine {
-        if let failure = loss.failure { return StyledLine("  \(glyphs.cross) member \(loss.killed): \(failure)", .bad) }
+        if let failure = loss.failure { return StyledLine("  \(glyphs.cross) server \(loss.killed): \(failure)", .bad) }
         let pause = isComplete ? .zero : standstill.current(at: now)
-        // A hand-over takes a moment too.
-        let stands = pause > .milliseconds(100)
+        // Ignore short pauses, because a normal handover also takes a moment.
+        let isStalled = pause > .milliseconds(100)
         var line: StyledLine
-        if let next = loss.next, !stands {
+        if let next = loss.next, !isStalled {
             line = StyledLine("  \(glyphs.check) ", .good)
-            line.add("member \(next) leads")
-            if loss.isWhole { line.add(", member \(loss.killed) is back") }
-            if let longest = standstill.longest { line.add("; the queue stood still for \(longest.brief)") }
+            line.add("server \(next) is the leader")
+            if loss.isWhole { line.add(", server \(loss.killed) is back") }
+            if let longest = standstill.longest { line.add("; the queue stalled for \(longest.brief)") }
         } else {
             line = StyledLine("  \(glyphs.cross) kill -9", .bad)
-            line.add(" of the leader, member \(loss.killed)")
-            if let next = loss.next { line.add("; member \(next) leads") }
-            if stands { line.add("; the queue stands still, \(pause.stopwatch)") }
+            line.add(" of the leader, server \(loss.killed)")
+            if let next = loss.next { line.add("; server \(next) is the leader") }
+            if isStalled { line.add("; queue stalled for \(pause.stopwatch)") }
         }
         return line
     }
@@ -37,29 +37,29 @@ extension QueueBoard {
         if let recovery {
             var line = StyledLine("  \(glyphs.check) ", .good)
             line.add(
-                "worker \(recovery.worker) had the lock \(recovery.duration.brief) after the kill (bound \(bound))"
+                "worker \(recovery.worker) acquired the lock \(recovery.duration.brief) after the kill (limit \(bound))"
             )
             return line
         }
         guard let crashed = order.first(where: \.isCrashed) else { return StyledLine() }
         var line = StyledLine("  \(glyphs.cross) kill -9", .bad)
-        line.add(" of worker \(crashed.worker) as the holder: its session ends, the next is due within \(bound)")
+        line.add(" of worker \(crashed.worker), the holder; its session should expire within \(bound)")
         return line
     }
 
-    private func cutOffReport(_ cutOff: CutOff, at now: ContinuousClock.Instant, _ glyphs: Glyphs) -> StyledLine {
-        guard let cancellation = cutOff.cancellation, let givenAway = cutOff.givenAway else {
-            var line = StyledLine("  \(glyphs.cross) cut off", .bad)
-            line.add(": member \(cutOff.member), to which the holder is connected, \((now - cutOff.since).stopwatch)")
-            if let stopped = cutOff.stopped {
-                line.add("; told to stop \((stopped - cutOff.since).brief) after the cut")
+    private func partitionReport(_ state: CutOff, at now: ContinuousClock.Instant, _ glyphs: Glyphs) -> StyledLine {
+        guard let cancellation = state.cancellation, let deletedAt = state.givenAway else {
+            var line = StyledLine("  \(glyphs.cross) partition", .bad)
+            line.add(": the holder's server \(state.member) isolated for \((now - state.since).stopwatch)")
+            if let stopped = state.stopped {
+                line.add("; holder stopped after \((stopped - state.since).brief)")
             }
             return line
         }
-        let isInTime = cancellation.margin(to: givenAway) > .zero
+        let isInTime = cancellation.margin(to: deletedAt) > .zero
         var line = StyledLine("  \(isInTime ? glyphs.check : glyphs.cross) ", isInTime ? .good : .bad)
-        line.add("the lock of worker \(cancellation.worker) was given away " + cancellation.comparison(to: givenAway))
-        if cutOff.isHealed { line.add("; member \(cutOff.member) is back") }
+        line.add("worker \(cancellation.worker)'s session expired " + cancellation.comparison(to: deletedAt))
+        if state.isHealed { line.add("; server \(state.member) is back") }
         return line
     }
 }

@@ -1,13 +1,13 @@
 import ToolArguments
 
 extension QueueBoard {
-    /// A row for each worker in the order of the queue: as many as there is room for.
+    /// Returns one row per worker in queue order, up to `limit` rows.
     func rows(at now: ContinuousClock.Instant, columns: Int, limit: Int, _ glyphs: Glyphs) -> [StyledLine] {
         let order = order
         let shown = order.count <= limit ? order.count : limit - 1
-        // Somebody holds, or will in a moment.
+        // Count the holder, or the worker that is about to become the holder.
         var ahead = 1
-        // All waits are drawn to one scale. It grows if one takes longer than a whole round does.
+        // All waits share one scale, which grows if a wait takes longer than a full round.
         let longest = order.compactMap(\.waitingSince).map { now - $0 }.reduce(
             plan.hold * plan.workers + .milliseconds(1),
             max
@@ -40,7 +40,7 @@ extension QueueBoard {
         switch member.state {
         case .holding(_, let since):
             add("holds", .strong, since: since)
-            // A hold that takes no time has no bar to fill.
+            // Show a full bar if the hold time is zero.
             let fraction = plan.hold > .zero ? (now - since) / plan.hold : 1
             line.add(bar(fraction, barWidth(line, columns), glyphs), .worker(member.worker))
         case .waiting(_, let since):
@@ -48,7 +48,7 @@ extension QueueBoard {
             let length = (now - since) / longest * Double(barWidth(line, columns))
             line.add(String(repeating: glyphs.wait, count: Int(length)), .worker(member.worker))
         case .away:
-            add(member.round == 0 ? "" : "asks again", .faint, since: nil)
+            add(member.round == 0 ? "" : "rejoining", .faint, since: nil)
         case .crashed(let since):
             add("killed", .bad, since: since)
             if recovery == nil, case .running(let start) = stage {

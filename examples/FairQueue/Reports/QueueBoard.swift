@@ -1,12 +1,12 @@
-/// Where everybody stands, as the screen shows it. Pure: events in, lines out.
+/// The state of every worker as shown in the live view. It turns events into lines and performs no I/O.
 struct QueueBoard: Sendable {
     enum State: Equatable, Sendable {
-        /// Not in the queue: before its first turn, or between two.
+        /// The worker is not in the queue, because it is between turns or has not started.
         case away
         case waiting(Place, since: ContinuousClock.Instant)
         case holding(Place, since: ContinuousClock.Instant)
         case crashed(since: ContinuousClock.Instant)
-        /// Told to stop because its follower is cut off.
+        /// The worker was notified to stop because its follower is partitioned.
         case cancelled(since: ContinuousClock.Instant)
         case failed(String)
         case done
@@ -20,7 +20,7 @@ struct QueueBoard: Sendable {
 
     struct Turn: Equatable, Sendable {
         var worker: Int
-        /// It was killed, or told to stop.
+        /// Whether the holder was killed or notified to stop.
         var isCutShort = false
     }
 
@@ -29,7 +29,7 @@ struct QueueBoard: Sendable {
         var duration: Duration
     }
 
-    /// What became of the ensemble after its leader was killed.
+    /// The state of the ensemble after its leader was killed.
     struct LeaderLoss: Equatable, Sendable {
         var killed: Int
         var next: Int?
@@ -37,31 +37,31 @@ struct QueueBoard: Sendable {
         var failure: String?
     }
 
-    /// What became of the holder whose follower was cut off.
+    /// The state of the partition and of the holder that it isolates.
     struct CutOff: Equatable, Sendable {
         var member: Int
         var since: ContinuousClock.Instant
-        /// When the holder had stopped.
+        /// When the holder stopped.
         var stopped: ContinuousClock.Instant?
         var cancellation: Cancellation?
-        /// When the leader gave the lock away.
+        /// When the leader deleted the holder's znode.
         var givenAway: ContinuousClock.Instant?
         var isHealed = false
     }
 
     let plan: Plan
     private(set) var stage: Message.Stage?
-    /// By the number of the worker.
+    /// The workers, ordered by number.
     private(set) var members: [Member]
-    /// Who held, one after the other.
+    /// The turns taken so far, in order.
     private(set) var turns: [Turn] = []
     private(set) var recovery: Recovery?
     private(set) var leaderLoss: LeaderLoss?
     private(set) var cutOff: CutOff?
-    /// What could not be done with the member that was to be cut off.
+    /// The error from a failed attempt to partition the follower.
     private(set) var cutOffFailure: String?
     private(set) var standstill: Standstill
-    /// Turns the spinner.
+    /// The animation frame of the spinner.
     var beat = 0
 
     init(_ plan: Plan) {
@@ -119,7 +119,7 @@ struct QueueBoard: Sendable {
             cutOff?.givenAway = event.instant
         case .partitionHealed: cutOff?.isHealed = true
         case .memberFailed(let reason) where plan.partitionRound != nil:
-            cutOffFailure = "member \(event.member): \(reason)"
+            cutOffFailure = "server \(event.member): \(reason)"
         case .memberFailed(let reason):
             var loss = leaderLoss ?? LeaderLoss(killed: event.member)
             loss.failure = reason
@@ -127,10 +127,10 @@ struct QueueBoard: Sendable {
         }
     }
 
-    /// Whether all turns were taken.
+    /// Whether all turns have been completed.
     var isComplete: Bool { turns.count == plan.acquisitions && !members.contains(where: \.isHolding) }
 
-    /// The queue: who holds, then who waits, by their tokens; then those who do not take part now.
+    /// The workers in display order: the holder, the waiters by token, and then the workers that are not in the queue.
     var order: [Member] {
         members.sorted { lhs, rhs in
             (lhs.state.rank, lhs.state.token, lhs.worker) < (rhs.state.rank, rhs.state.token, rhs.worker)

@@ -1,19 +1,19 @@
 import ToolArguments
 
-/// Shows a run to somebody.
+/// Displays the progress and result of a run.
 protocol Report: Sendable {
-    /// How often to show how time passes; `nil` where it does not matter.
+    /// How often to redraw elapsed times, or `nil` if the report does not need to be refreshed.
     var refreshInterval: Duration? { get }
-    /// Nobody else may write to the terminal meanwhile.
+    /// Whether the report needs exclusive use of the terminal.
     var ownsScreen: Bool { get }
-    /// Leaves the terminal as it was, when there is no time for ``end(_:)``.
+    /// Restores the terminal when the process must exit without calling ``end(_:)``.
     var abort: @Sendable () -> Void { get }
 
     mutating func show(_ stage: Message.Stage)
     mutating func show(_ entry: History.Entry)
     mutating func show(_ event: EnsembleEvent)
     mutating func refresh()
-    /// - Parameter summary: `nil` when the run could not begin.
+    /// - Parameter summary: The result, or `nil` if the run could not start.
     mutating func end(_ summary: Summary?)
 }
 
@@ -25,7 +25,7 @@ extension Report {
 }
 
 extension Options {
-    /// What fits whoever reads standard output.
+    /// The report format that suits the options and the kind of standard output.
     var report: any Report {
         if json { return JSONReport() }
         return Terminal.canRedraw ? LiveReport(plan) : PlainReport()

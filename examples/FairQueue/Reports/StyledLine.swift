@@ -1,10 +1,10 @@
-/// A line of the screen: pieces of text that know what they mean, not how they look.
+/// A line of text made of pieces with semantic styles. ``Painter`` decides how each style looks.
 struct StyledLine: Equatable, Sendable {
     enum Style: Equatable, Sendable {
         case plain, strong, faint, good, bad
-        /// Something of that worker.
+        /// Text in the given worker's colour.
         case worker(Int)
-        /// The mark of that worker.
+        /// The highlighted label of the given worker.
         case badge(Int)
     }
 
@@ -23,12 +23,12 @@ struct StyledLine: Equatable, Sendable {
         if !text.isEmpty { pieces.append(Piece(text: text, style: style)) }
     }
 
-    /// The text alone.
+    /// The text without styles.
     var text: String { pieces.map(\.text).joined() }
 
     var width: Int { pieces.reduce(0) { $0 + $1.text.columns } }
 
-    /// Without what would not fit: a line that wraps would spoil the redrawing.
+    /// Truncates the line to the given width, because a wrapped line would break redrawing.
     func cut(to columns: Int) -> StyledLine {
         var line = StyledLine()
         var room = columns
@@ -51,10 +51,10 @@ extension String {
 }
 
 extension Character {
-    /// How many columns it takes; rather one too many where terminals differ.
+    /// The display width in columns. Where terminals disagree, this overestimates.
     fileprivate var columns: Int {
         guard let scalar = unicodeScalars.first else { return 0 }
-        // Symbols and drawing characters from U+2000 are narrow, what comes behind them is mostly wide.
+        // Symbols and drawing characters from U+2000 are narrow, and most characters after them are wide.
         return scalar.value < 0x1100 || (0x2000..<0x2c00).contains(scalar.value) ? 1 : 2
     }
 }

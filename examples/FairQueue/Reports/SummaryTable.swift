@@ -1,6 +1,6 @@
 import ToolArguments
 
-/// The end of a run, for people.
+/// The human-readable summary of a run.
 enum SummaryTable {
     static func lines(_ summary: Summary, _ glyphs: Glyphs) -> [StyledLine] {
         let plan = summary.plan
@@ -13,39 +13,39 @@ enum SummaryTable {
             )
         ]
         lines.append(row("order", "first come, first served", verdict.fifoViolations.counting("violation")))
-        lines.append(row("exclusion", "never two holders", verdict.overlaps.counting("overlap")))
-        lines.append(row("tokens", "each larger than the last", verdict.tokensRising ? "yes" : "no"))
+        lines.append(row("exclusion", "one holder at a time", verdict.overlaps.counting("overlap")))
+        lines.append(row("tokens", "strictly increasing", verdict.tokensRising ? "yes" : "no"))
         if let median = summary.median, let p99 = summary.p99 {
-            lines.append(row("wait", "half within \(median.brief)", "99 % within \(p99.brief)"))
+            lines.append(row("wait", "median \(median.brief)", "p99 \(p99.brief)"))
         }
         if plan.crashRound != nil {
-            let recovery = summary.recovery.map { "next \($0.brief) later (bound \(summary.recoveryBound.brief))" }
+            let recovery = summary.recovery.map { "recovered in \($0.brief) (limit \(summary.recoveryBound.brief))" }
             lines.append(
                 row(
                     "crash",
-                    summary.crashes > 0 ? "the holder was killed" : "nobody was killed",
-                    recovery ?? "nobody came next"
+                    summary.crashes > 0 ? "the holder was killed" : "no worker was killed",
+                    recovery ?? "the lock was not acquired again"
                 )
             )
         }
         if plan.leaderKillTurn != nil {
-            let killed = summary.killedLeaders.map { "member \($0)" }.joined(separator: ", ")
+            let killed = summary.killedLeaders.map { "server \($0)" }.joined(separator: ", ")
             lines.append(
                 row(
                     "leader",
                     killed.isEmpty ? "was not killed" : "\(killed) was killed",
-                    summary.pause.map { "the queue stood still for \($0.brief)" } ?? "nobody went on"
+                    summary.pause.map { "the queue stalled for \($0.brief)" } ?? "the queue did not resume"
                 )
             )
         }
         if plan.partitionRound != nil {
-            let cutOff = summary.cutOff.map { "member \($0)" }.joined(separator: ", ")
+            let partitioned = summary.cutOff.map { "server \($0)" }.joined(separator: ", ")
             lines.append(
                 row(
                     "partition",
-                    cutOff.isEmpty ? "nobody was cut off" : "\(cutOff) was cut off",
-                    summary.margin.map { "the holder stopped \($0.brief) before the lock was given away" }
-                        ?? "the holder was not seen to lose the lock"
+                    partitioned.isEmpty ? "no server was partitioned" : "\(partitioned) was partitioned",
+                    summary.margin.map { "the holder stopped \($0.brief) before its session expired" }
+                        ?? "the holder's session was not seen to expire"
                 )
             )
         }
@@ -53,9 +53,9 @@ enum SummaryTable {
         var last = StyledLine("  ")
         if summary.isInterrupted {
             last.add("interrupted", .strong)
-            last.add(summary.isGood ? ", nothing wrong until then" : "")
+            last.add(summary.isGood ? ", no problems so far" : "")
         } else if summary.isGood {
-            last.add("\(glyphs.check) all by the rules", .good)
+            last.add("\(glyphs.check) all checks passed", .good)
         }
         if !summary.isGood {
             last.add(last.width > 2 ? ": " : "")

@@ -1,15 +1,15 @@
-/// Hands what happens to the report, and keeps it for the judge.
+/// Passes events to the report and records them for the final check.
 struct Watcher: Sendable {
     private let plan: Plan
     private var report: any Report
     private var history = History()
     private var start: Message.Start?
 
-    /// Watches until the messages end.
+    /// Handles messages until the stream ends.
     static func watch(_ messages: AsyncStream<Message>, for plan: Plan, _ report: any Report) async -> Watcher {
-        var watcher = Watcher(plan: plan, report: report)
-        for await message in messages { watcher.handle(message) }
-        return watcher
+        var observer = Watcher(plan: plan, report: report)
+        for await message in messages { observer.handle(message) }
+        return observer
     }
 
     private init(plan: Plan, report: any Report) {
@@ -32,7 +32,7 @@ struct Watcher: Sendable {
         }
     }
 
-    /// Judges the run and shows the result; `nil` when it never began.
+    /// Checks the run and displays the result. Returns `nil` if the run never started.
     func end(_ interruption: ContinuousClock.Instant?) -> Summary? {
         let summary = start.map { start in
             Summary(

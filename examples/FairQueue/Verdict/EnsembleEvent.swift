@@ -1,37 +1,37 @@
-/// Something that was done to a member of the run's ensemble, or that it did, and when.
+/// A timestamped event that concerns one member of the ensemble.
 struct EnsembleEvent: Equatable, Sendable {
-    /// Counted from 1.
+    /// The member's number, starting at 1.
     var member: Int
     var instant: ContinuousClock.Instant
     var kind: Kind
 
     enum Kind: Equatable, Sendable {
-        /// The member led, and was killed.
+        /// The member was the leader and was killed.
         case leaderKilled
-        /// The member leads now, and has a quorum.
+        /// The member is the new leader and has a quorum.
         case leaderElected
-        /// The member that was killed serves again.
+        /// The killed member is serving again.
         case memberRestarted
-        /// The member follows, and was cut off from the others: nothing that it sends arrives there, nor the other way.
+        /// The member is a follower and was partitioned from the others in both directions.
         case followerCutOff
-        /// The member leads, and deleted the znode of a holder that was cut off: the lock is given away.
+        /// The member is the leader and deleted the partitioned holder's znode, which frees the lock.
         case gaveAway(Cancellation)
-        /// The member that was cut off reaches the others again.
+        /// The partitioned member can reach the others again.
         case partitionHealed
-        /// What was to be done with the member did not succeed.
+        /// An operation on the member failed.
         case memberFailed(String)
     }
 }
 
-/// The end of the turn of a holder that was told to stop.
+/// A turn that ended because the holder was notified to stop.
 struct Cancellation: Equatable, Sendable {
     var worker: Int
     var round: Int
     var place: Place
     var held: Duration
-    /// When what it did under the lock had ended.
+    /// When the holder left its critical section.
     var stopped: ContinuousClock.Instant
 
-    /// How long before that moment it had stopped; negative when it was too late.
-    func margin(to givenAway: ContinuousClock.Instant) -> Duration { givenAway - stopped }
+    /// Returns how long before `deletedAt` the holder stopped. The result is negative if it stopped too late.
+    func margin(to deletedAt: ContinuousClock.Instant) -> Duration { deletedAt - stopped }
 }

@@ -1,28 +1,28 @@
-/// Something that a worker did, or that was done to it, and when.
+/// A timestamped event that concerns one worker.
 ///
-/// Codable because a worker may be a process of its own: `ContinuousClock` counts from the start of the machine, so its
-/// instants mean the same in each of its processes.
+/// Events are `Codable` because a worker may run in a separate process. `ContinuousClock` counts from boot, so its
+/// instants are comparable across processes on one machine.
 struct Event: Codable, Equatable, Sendable {
     var worker: Int
-    /// Counted from 1.
+    /// The round number, starting at 1.
     var round: Int
     var instant: ContinuousClock.Instant
     var kind: Kind
 
     enum Kind: Codable, Equatable, Sendable {
         case queued(Place, ahead: Int)
-        /// Noted right after the acquire returned; `waited` is the time since it was called.
+        /// Recorded immediately after `acquire` returned. `waited` is the duration of that call.
         case acquired(Place, waited: Duration)
-        /// Noted right before the release was called.
+        /// Recorded immediately before `release` was called.
         case released(Place, held: Duration)
-        /// The lease was over before the worker released it.
+        /// The lease ended before the worker released it.
         case lost(Place, held: Duration)
-        /// Its follower was cut off, and it was told to stop: noted when it had, as `lost` is. What it does under the lock
-        /// ended here, ahead of the lock's being given away.
+        /// The worker was notified to stop because its follower was partitioned. Like `lost`, this is recorded when the
+        /// worker has left its critical section, which should be before the leader frees the lock.
         case cancelled(Place, held: Duration)
-        /// The worker's process was killed while it held, and was seen to be gone.
+        /// The worker's process was killed while holding the lock, and has exited.
         case crashed(Place, held: Duration, killed: ContinuousClock.Instant)
-        /// The worker gave up: nothing more comes from it.
+        /// The worker stopped because of an error. This is its last event.
         case failed(String)
     }
 

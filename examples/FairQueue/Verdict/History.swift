@@ -1,18 +1,18 @@
-/// What was seen of a run, in the order in which it was learned.
+/// The events of a run, in the order in which they were received.
 struct History: Sendable {
     private(set) var events: [Event] = []
     private(set) var ensembleEvents: [EnsembleEvent] = []
     private var knownNodes: Set<String> = []
     private var openCrash: ContinuousClock.Instant?
 
-    /// An event, and what it means after those before it.
+    /// An event together with information derived from earlier events.
     struct Entry: Equatable, Sendable {
         var event: Event
-        /// For the first acquisition after a crash: the time since the kill.
+        /// The time since the kill, if this is the first acquisition after a crash.
         var recovery: Duration?
     }
 
-    /// - Returns: `nil` for a place that was told before: the lock tells it again whenever it looks at the queue.
+    /// - Returns: `nil` for a repeated `queued` event. The lock reports its position every time it reads the queue.
     mutating func add(_ event: Event) -> Entry? {
         var recovery: Duration?
         switch event.kind {
@@ -36,13 +36,13 @@ struct History: Sendable {
         ensembleEvents.append(event)
     }
 
-    /// What happened before `end`. After an interruption workers leave the queue in no particular order.
+    /// Returns the events before `end`. After an interruption, workers leave the queue in arbitrary order.
     func events(before end: ContinuousClock.Instant?) -> [Event] {
         guard let end else { return events }
         return events.filter { $0.instant < end }
     }
 
-    /// What happened to the ensemble before `end`.
+    /// Returns the ensemble events before `end`.
     func ensembleEvents(before end: ContinuousClock.Instant?) -> [EnsembleEvent] {
         guard let end else { return ensembleEvents }
         return ensembleEvents.filter { $0.instant < end }

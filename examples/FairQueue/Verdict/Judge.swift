@@ -1,15 +1,15 @@
-/// Judges a run by nothing but the nodes, tokens and times that were seen.
+/// Checks a run for FIFO order and mutual exclusion, using only the observed znodes, tokens and times.
 enum Judge {
     struct Verdict: Equatable, Sendable {
-        /// Acquisitions while somebody with a smaller token, so somebody who had come earlier, was still waiting.
+        /// The number of acquisitions made while an earlier contender (one with a smaller token) was still waiting.
         var fifoViolations = 0
-        /// Pairs of holds that have a moment in common.
+        /// The number of pairs of holds that overlap in time.
         var overlaps = 0
-        /// Each acquisition has a larger token than those before it.
+        /// Whether every acquisition has a larger token than all earlier ones.
         var tokensRising = true
     }
 
-    /// - Parameter events: in any order.
+    /// - Parameter events: The events, in any order.
     static func verdict(on events: [Event]) -> Verdict {
         let events = events.sorted { $0.instant < $1.instant }
         let holds = holds(in: events)
@@ -26,14 +26,14 @@ enum Judge {
         var worker: Int
         var place: Place
         var start: ContinuousClock.Instant
-        /// `nil`: nobody saw it end.
+        /// When the hold ended, or `nil` if no end was observed.
         var end: ContinuousClock.Instant?
     }
 
-    /// All holds, by their start.
+    /// Returns all holds, ordered by start time.
     private static func holds(in events: [Event]) -> [Hold] {
         var holds: [Hold] = []
-        /// The indices of those that have not ended; one at most, if all is well.
+        /// The indices of the holds that have not ended. A correct run has at most one.
         var open: [Int] = []
         for event in events {
             func end(where matches: (Hold) -> Bool) {
@@ -59,7 +59,7 @@ enum Judge {
         var count = 0
         var open: [Hold] = []
         for hold in holds {
-            // One that ends in the moment in which the next begins does not overlap it.
+            // A hold that ends at the instant when the next one begins does not overlap it.
             open.removeAll { $0.end.map { $0 <= hold.start } ?? false }
             count += open.count
             open.append(hold)
@@ -72,20 +72,20 @@ enum Judge {
     private struct Contender {
         var worker: Int
         var token: Int64
-        /// When it stopped to wait; `nil`: never seen to.
+        /// When the contender stopped waiting, or `nil` if that was never observed.
         var left: ContinuousClock.Instant?
     }
 
     private static func contenders(in events: [Event]) -> [Contender] {
         var contenders: [Place: Contender] = [:]
-        /// Where each worker stands in the queue.
+        /// The place of each waiting worker.
         var waiting: [Int: Place] = [:]
         for event in events {
             switch event.kind {
             case .queued(let place, _):
-                // In the queue once more: its session had ended, and its place with it, nobody saw when. It lays no
-                // claim.
-                if let former = waiting[event.worker] { contenders[former] = nil }
+                // A worker that queues again lost its previous place when its session expired. The time of the expiry
+                // is unknown, so that place cannot count as overtaken.
+                if let previous = waiting[event.worker] { contenders[previous] = nil }
                 waiting[event.worker] = place
                 contenders[place] = Contender(worker: event.worker, token: place.token)
             case .acquired(let place, _):
@@ -105,15 +105,15 @@ enum Judge {
     private static func fifoViolations(of holds: [Hold], among contenders: [Contender]) -> Int {
         var count = 0
         var contenders = contenders[...]
-        /// When the last of those with smaller tokens left, or that one of them never did.
+        /// When the last contender with a smaller token stopped waiting.
         var lastLeft: ContinuousClock.Instant?
-        var somebodyStays = false
+        var earlierIsStillWaiting = false
         for hold in holds.sorted(by: { $0.place.token < $1.place.token }) {
             while let next = contenders.first, next.token < hold.place.token {
                 contenders = contenders.dropFirst()
-                if let left = next.left { lastLeft = max(lastLeft ?? left, left) } else { somebodyStays = true }
+                if let left = next.left { lastLeft = max(lastLeft ?? left, left) } else { earlierIsStillWaiting = true }
             }
-            if somebodyStays || lastLeft.map({ $0 > hold.start }) == true { count += 1 }
+            if earlierIsStillWaiting || lastLeft.map({ $0 > hold.start }) == true { count += 1 }
         }
         return count
     }

@@ -1,13 +1,13 @@
-/// Measures for how long the queue stood still after the leader was killed: the longest time without any progress, less
-/// that for which a holder keeps the lock anyhow.
+/// Measures how long the queue stalled after the leader was killed. A stall is the time without progress, excluding the
+/// planned hold time.
 struct Standstill: Equatable, Sendable {
     /// How long each worker holds the lock.
     let hold: Duration
-    /// `nil` before the first progress after the kill.
+    /// The longest stall, or `nil` until the queue first makes progress after the kill.
     private(set) var longest: Duration?
     private var killed: ContinuousClock.Instant?
     private var lastProgress: ContinuousClock.Instant?
-    /// When the next progress is due.
+    /// When the next acquisition or release is expected.
     private var due: ContinuousClock.Instant?
 
     init(hold: Duration) {
@@ -18,7 +18,7 @@ struct Standstill: Equatable, Sendable {
         killed = killed ?? instant
     }
 
-    /// Takes in what a worker did. What comes late, after what happened after it, does not count.
+    /// Records a worker's event. Events that arrive out of order are ignored.
     mutating func add(_ event: Event) {
         let next: ContinuousClock.Instant
         switch event.kind {
@@ -34,7 +34,7 @@ struct Standstill: Equatable, Sendable {
         due = next
     }
 
-    /// For how long the queue has stood still at this moment.
+    /// Returns the duration of the current stall.
     func current(at now: ContinuousClock.Instant) -> Duration {
         guard let killed else { return .zero }
         return max(.zero, now - max(killed, due ?? killed))

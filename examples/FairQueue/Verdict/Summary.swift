@@ -1,6 +1,6 @@
 import ToolArguments
 
-/// What came of a run.
+/// The result of a run.
 struct Summary: Equatable, Sendable {
     var plan: Plan
     var verdict: Judge.Verdict
@@ -9,21 +9,22 @@ struct Summary: Equatable, Sendable {
     var p99: Duration?
     var elapsed: Duration
     var crashes: Int
-    /// From the kill to the next acquisition.
+    /// The time from the kill to the next acquisition.
     var recovery: Duration?
     var recoveryBound: Duration
-    /// Which members were killed as the leader.
+    /// The members that were killed while they were the leader.
     var killedLeaders: [Int]
-    /// The longest time for which the queue stood still after that.
+    /// The longest stall of the queue after the leader was killed.
     var pause: Duration?
-    /// Which members were cut off as the holder's follower.
+    /// The followers that were partitioned while the holder was connected to them.
     var cutOff: [Int]
-    /// How many holders were told to stop because their follower was cut off. Their turns count, up to the end of what they did.
+    /// The number of holders that were notified to stop because their follower was partitioned. Their turns count, and
+    /// last until they stopped.
     var cancelled: Int
-    /// From the end of what the holder did under the lock to the leader's deletion of its znode; the shortest. `nil` where that was
-    /// not seen.
+    /// The shortest time between a holder leaving its critical section and the leader deleting its znode, or `nil` if
+    /// no such deletion was observed.
     var margin: Duration?
-    /// What could not be done with the ensemble.
+    /// The errors from failed operations on the ensemble.
     var ensembleFailures: [String]
     var losses: Int
     var failures: Int
@@ -56,7 +57,7 @@ struct Summary: Equatable, Sendable {
             }.min().map { $0 - killed }
         }
         self.recoveryBound = recoveryBound
-        var standstill = Standstill(hold: plan.hold)
+        var stallTracker = Standstill(hold: plan.hold)
         killedLeaders = []
         ensembleFailures = []
         cutOff = []
@@ -64,9 +65,9 @@ struct Summary: Equatable, Sendable {
             switch event.kind {
             case .leaderKilled:
                 killedLeaders.append(event.member)
-                standstill.leaderKilled(at: event.instant)
+                stallTracker.leaderKilled(at: event.instant)
             case .memberFailed(let reason):
-                ensembleFailures.append("member \(event.member): \(reason)")
+                ensembleFailures.append("server \(event.member): \(reason)")
             case .followerCutOff:
                 cutOff.append(event.member)
             case .gaveAway(let cancellation):
@@ -76,65 +77,65 @@ struct Summary: Equatable, Sendable {
                 break
             }
         }
-        for event in events.sorted(by: { $0.instant < $1.instant }) { standstill.add(event) }
-        pause = standstill.longest
+        for event in events.sorted(by: { $0.instant < $1.instant }) { stallTracker.add(event) }
+        pause = stallTracker.longest
         losses = events.count { if case .lost = $0.kind { true } else { false } }
         cancelled = events.count { if case .cancelled = $0.kind { true } else { false } }
         failures = events.count { if case .failed = $0.kind { true } else { false } }
         isInterrupted = interruption != nil
     }
 
-    /// What speaks against the lock, or against this run as a proof of anything; empty when all is well.
+    /// The failed checks, including reasons why the run is inconclusive. Empty if the run passed.
     var complaints: [String] {
-        var complaints: [String] = []
-        func complain(_ text: String, if condition: Bool) {
-            if condition { complaints.append(text) }
+        var problems: [String] = []
+        func report(_ text: String, if condition: Bool) {
+            if condition { problems.append(text) }
         }
-        complain("\(verdict.fifoViolations.counting("acquisition")) out of turn", if: verdict.fifoViolations > 0)
-        complain("\(verdict.overlaps.counting("time")) two held at once", if: verdict.overlaps > 0)
-        complain("tokens did not rise", if: !verdict.tokensRising)
-        complain("\(losses.counting("lease")) lost while held", if: losses > 0)
+        report("\(verdict.fifoViolations.counting("acquisition")) out of order", if: verdict.fifoViolations > 0)
+        report("\(verdict.overlaps.counting("overlap")) between holders", if: verdict.overlaps > 0)
+        report("tokens did not increase", if: !verdict.tokensRising)
+        report("\(losses.counting("lease")) lost while held", if: losses > 0)
         if let margin, margin <= .zero {
-            complaints.append("the lock was given away \((.zero - margin).brief) before its holder had stopped")
+            problems.append("the session expired \((.zero - margin).brief) before the holder stopped")
         }
-        complain("\(failures.counting("worker")) failed", if: failures > 0)
-        complaints += ensembleFailures
-        // The rest is what an unfinished run cannot have.
-        guard !isInterrupted else { return complaints }
-        complain(
+        report("\(failures.counting("worker")) failed", if: failures > 0)
+        problems += ensembleFailures
+        // The remaining checks apply only to a completed run.
+        guard !isInterrupted else { return problems }
+        report(
             "\(acquisitions.counting("acquisition")) instead of \(plan.acquisitions)",
             if: acquisitions != plan.acquisitions
         )
         if plan.leaderKillTurn != nil {
-            complain("no leader was killed", if: killedLeaders.isEmpty)
-            complain("nobody went on after the leader was killed", if: !killedLeaders.isEmpty && pause == nil)
+            report("no leader was killed", if: killedLeaders.isEmpty)
+            report("the queue did not resume after the leader was killed", if: !killedLeaders.isEmpty && pause == nil)
         }
         if plan.partitionRound != nil {
-            complain("no follower was cut off", if: cutOff.isEmpty)
-            complain("the holder that was cut off was not told to stop", if: !cutOff.isEmpty && cancelled == 0)
-            complain(
-                "nobody saw the leader give the lock away",
+            report("no follower was partitioned", if: cutOff.isEmpty)
+            report("the partitioned holder was not notified to stop", if: !cutOff.isEmpty && cancelled == 0)
+            report(
+                "the leader was not seen to delete the holder's znode",
                 if: cancelled > 0 && margin == nil && ensembleFailures.isEmpty
             )
         }
-        guard plan.crashRound != nil else { return complaints }
-        complain("no worker crashed", if: crashes == 0)
+        guard plan.crashRound != nil else { return problems }
+        report("no worker crashed", if: crashes == 0)
         if let recovery {
-            complain(
-                "the next had to wait \(recovery.brief) after the crash, more than \(recoveryBound.brief)",
+            report(
+                "crash recovery took \(recovery.brief), which exceeds the limit of \(recoveryBound.brief)",
                 if: recovery > recoveryBound
             )
         } else {
-            complain("nobody got the lock after the crash", if: crashes > 0)
+            report("no worker acquired the lock after the crash", if: crashes > 0)
         }
-        return complaints
+        return problems
     }
 
     var isGood: Bool { complaints.isEmpty }
 }
 
 extension Int {
-    /// `1 worker`, `2 workers`.
+    /// Formats a count with its noun, such as `1 worker` or `2 workers`.
     func counting(_ noun: String) -> String {
         "\(self) \(noun)\(self == 1 ? "" : "s")"
     }

@@ -1,6 +1,7 @@
 import FoundationEssentials
 
-/// What a worker that is a process of its own has to know. It travels as one argument, its events come back as lines.
+/// The configuration of a worker that runs in a separate process. It is passed as one command-line argument, and the
+/// worker sends its events back as lines of JSON.
 struct Assignment: Codable, Sendable {
     var worker: Worker
     var client: WorkerClient

@@ -4,8 +4,8 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A worker as a process of its own, started by ``WorkerProcess``: writes its events to standard output and ends when
-/// standard input does, so that it cannot outlive whoever started it.
+/// The worker process that ``WorkerProcess`` starts. It writes its events to standard output and exits when standard
+/// input is closed, so that it cannot outlive its parent.
 struct CrashingWorkerCommand: AsyncParsableCommand {
     static let name = "crashing-worker"
     static let configuration = CommandConfiguration(commandName: name, shouldDisplay: false)
@@ -14,7 +14,7 @@ struct CrashingWorkerCommand: AsyncParsableCommand {
     var assignment: Assignment
 
     func run() async throws {
-        // Ctrl-C reaches every process of the terminal; the parent decides what happens then.
+        // Ctrl-C is sent to every foreground process of the terminal. Leave it to the parent.
         signal(SIGINT, SIG_IGN)
         let (result, _) = await Interruption.cancelling(signals: [SIGTERM], endOfInput: true) { [assignment] in
             await Result.of { try await Self.work(assignment) }

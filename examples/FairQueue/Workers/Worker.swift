@@ -1,19 +1,19 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Takes the lock again and again, and tells what happens.
+/// Acquires the lock repeatedly and reports each event.
 struct Worker: Codable, Sendable {
     var number: Int
     var rounds: Int
     var hold: Duration
-    /// How long it waits for one turn before it takes the run for stuck.
+    /// How long the worker waits for the lock before it considers the run stuck.
     var patience: Duration
-    /// The round in which it keeps the lock until it is killed.
+    /// The round in which the worker holds the lock until it is killed.
     var crashRound: Int?
-    /// The round in which it keeps the lock until its lease is over.
+    /// The round in which the worker holds the lock until its lease is lost.
     var cutOffRound: Int?
 
-    /// Runs all rounds; ends early when the task is cancelled, with the lock released and no place in the queue.
+    /// Runs all rounds. If the task is cancelled, the worker releases the lock or leaves the queue, and returns early.
     func run(_ lock: DistributedLock, report: @escaping @Sendable (Event) -> Void) async {
         for round in 1...rounds {
             do {
@@ -33,16 +33,18 @@ struct Worker: Codable, Sendable {
         _ lock: DistributedLock,
         _ report: @escaping @Sendable (Event) -> Void
     ) async throws(LockError) {
-        let asked = ContinuousClock.now
+        let requested = ContinuousClock.now
         let lease = try await lock.acquire(timeout: patience) { position in
             let place = Place(node: position.node.string, token: position.fencingToken.rawValue)
             report(Event(worker: number, round: round, instant: .now, kind: .queued(place, ahead: position.ahead)))
         }
         let acquired = ContinuousClock.now
         let place = Place(node: lease.node.string, token: lease.fencingToken.rawValue)
-        report(Event(worker: number, round: round, instant: acquired, kind: .acquired(place, waited: acquired - asked)))
+        report(
+            Event(worker: number, round: round, instant: acquired, kind: .acquired(place, waited: acquired - requested))
+        )
 
-        if round == cutOffRound { await workUntilOver(lease) } else { await work(isLast: round == crashRound) }
+        if round == cutOffRound { await workUntilLost(lease) } else { await work(untilKilled: round == crashRound) }
 
         let isHeld = lease.isHeld
         let ended = ContinuousClock.now
@@ -57,25 +59,25 @@ struct Worker: Codable, Sendable {
         await lease.release()
     }
 
-    /// Goes on until the lease is over, as the body of a `withLock` does that has no end of its own.
-    private func workUntilOver(_ lease: Lease) async {
+    /// Works until the lease is lost, like a `withLock` body that runs until it is cancelled.
+    private func workUntilLost(_ lease: Lease) async {
         await withTaskGroup { group in
             group.addTask {
                 for await event in lease.events {
                     if case .lost = event { return }
                 }
             }
-            // If nothing is ever cut off, the run is to go on all the same.
+            // Let the run continue even if the partition never happens.
             group.addTask { try? await Task.sleep(for: hold + Partition.patience) }
             await group.next()
             group.cancelAll()
         }
     }
 
-    /// Takes as long as the lock is to be held, or until the task is cancelled.
-    private func work(isLast: Bool) async {
-        // The kill comes long before the day is over.
-        let duration = isLast ? .seconds(86_400) : hold
+    /// Sleeps for the hold time, or until the task is cancelled.
+    private func work(untilKilled: Bool) async {
+        // In the crash round, sleep for a day. The process is killed long before then.
+        let duration = untilKilled ? .seconds(86_400) : hold
         if duration > .zero { try? await Task.sleep(for: duration) }
     }
 }

@@ -1,14 +1,14 @@
 import Logging
 import ZooKeeper
 
-/// How a worker connects: the same in this process and in one of its own.
+/// A worker's connection settings, used both in this process and in a child process.
 struct WorkerClient: Codable, Sendable {
     var connectString: String
     var sessionTimeout: Duration
-    /// Keeps log lines away where the screen is drawn on.
+    /// Whether to suppress log output, which would corrupt the live view.
     var isQuiet: Bool
 
-    /// The same with other servers.
+    /// Returns a copy that connects to the given servers.
     func connecting(to servers: String) -> WorkerClient {
         var copy = self
         copy.connectString = servers
@@ -30,16 +30,16 @@ struct WorkerClient: Codable, Sendable {
         return configuration
     }
 
-    /// Connects them at the same time, each with a session of its own.
+    /// Connects all clients concurrently, each with its own session.
     ///
-    /// - Returns: the clients, in the same order.
-    /// - Throws: the first error, when all that had connected are closed again.
-    static func connect(_ ways: [WorkerClient]) async throws(ZooKeeperError) -> [ZooKeeperClient] {
+    /// - Returns: The clients, in the same order as `connections`.
+    /// - Throws: The first connection error, after closing the clients that did connect.
+    static func connect(_ connections: [WorkerClient]) async throws(ZooKeeperError) -> [ZooKeeperClient] {
         let results = await withTaskGroup { group in
-            for (index, way) in ways.enumerated() {
+            for (index, connection) in connections.enumerated() {
                 group.addTask { () async -> (Int, Result<ZooKeeperClient, ZooKeeperError>) in
                     do throws(ZooKeeperError) {
-                        return (index, .success(try await way.connect()))
+                        return (index, .success(try await connection.connect()))
                     } catch {
                         return (index, .failure(error))
                     }
@@ -60,7 +60,7 @@ struct WorkerClient: Codable, Sendable {
         return clients
     }
 
-    /// Closes all of them at the same time.
+    /// Closes all clients concurrently.
     static func close(_ clients: [ZooKeeperClient]) async {
         await withTaskGroup { group in
             for client in clients { group.addTask { await client.close() } }

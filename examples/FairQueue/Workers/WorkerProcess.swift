@@ -1,31 +1,31 @@
 import Subprocess
 import SystemPackage
 
-/// Runs a worker in a process of its own, and kills it while it holds the lock.
+/// Runs a worker in a child process, and kills it while it holds the lock.
 struct WorkerProcess: Sendable {
     var assignment: Assignment
 
     private var worker: Worker { assignment.worker }
 
-    /// Returns when the process is gone. What goes wrong is told as an event.
+    /// Returns after the process has exited. Failures are reported as events.
     ///
-    /// - Parameter onQueued: called once, when the worker stands in the queue, or when it never will.
+    /// - Parameter onQueued: Called when the worker joins the queue, and on return in case it never did.
     func run(report: @Sendable (Event) -> Void, onQueued: @Sendable () -> Void) async {
         defer { onQueued() }
         do {
             let result = try await launch(report, onQueued)
-            let gone = ContinuousClock.now
+            let exited = ContinuousClock.now
             if let kill = result.closureResult {
                 report(
                     Event(
                         worker: worker.number,
                         round: kill.round,
-                        instant: gone,
-                        kind: .crashed(kill.place, held: gone - kill.acquired, killed: kill.instant)
+                        instant: exited,
+                        kind: .crashed(kill.place, held: exited - kill.acquired, killed: kill.instant)
                     )
                 )
             } else if !Task.isCancelled {
-                fail("its process ended by itself (\(result.terminationStatus))", report)
+                fail("the worker process exited unexpectedly (\(result.terminationStatus))", report)
             }
         } catch {
             if !Task.isCancelled { fail("\(error)", report) }
@@ -46,14 +46,14 @@ struct WorkerProcess: Sendable {
         var options = PlatformOptions()
         options.teardownSequence = [.gracefulShutDown(allowedDurationToNextStep: .seconds(3))]
         return try await Subprocess.run(
-            // This program, even when its file was moved or built anew meanwhile.
+            // This path works even if the executable has since been moved or rebuilt.
             .path("/proc/self/exe"),
             arguments: Arguments(
                 executablePathOverride: "fair-queue",
                 remainingValues: [CrashingWorkerCommand.name, try assignment.argument()]
             ),
             platformOptions: options,
-            // Held open for as long as this process lives: its end is the end of the worker.
+            // The pipe stays open while this process is alive. The worker exits when it closes.
             input: .inputWriter,
             output: .sequence,
             error: .currentStandardError
@@ -66,7 +66,7 @@ struct WorkerProcess: Sendable {
                 case .queued:
                     onQueued()
                 case .acquired(let place, _) where event.round == worker.crashRound:
-                    // In the middle of what it does under the lock.
+                    // Kill the worker while it is in its critical section.
                     try await Task.sleep(for: worker.hold)
                     kill = Kill(place: place, round: event.round, acquired: event.instant, instant: .now)
                     try execution.send(signal: .kill)
