@@ -5,21 +5,21 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-// Variadic in C, as are the next two.
+// prctl is variadic, so Swift needs a wrapper for this call and the next two.
 static inline int cprocess_become_subreaper(void) { return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); }
 
 static inline void cprocess_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
 static inline int cprocess_signal_on_parent_death(int signal) { return prctl(PR_SET_PDEATHSIG, signal, 0, 0, 0); }
 
-// Declared by the system's header only for _GNU_SOURCE, and a mutable global.
+// The system header declares environ only under _GNU_SOURCE, and Swift restricts access to mutable globals.
 extern char **environ;
 static inline char **cprocess_environment(void) { return environ; }
 
-// Declared by the system's header only for _GNU_SOURCE.
+// The system header declares this only under _GNU_SOURCE.
 int posix_spawn_file_actions_addtcsetpgrp_np(posix_spawn_file_actions_t *actions, int terminal);
 
-// Swift refuses it, with good reason where there are threads.
+// Swift marks fork as unavailable, because it is unsafe in a multithreaded process.
 static inline pid_t cprocess_fork(void) { return fork(); }
 
 #endif

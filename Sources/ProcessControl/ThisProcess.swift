@@ -1,27 +1,28 @@
 internal import CProcess
 import Glibc
 
-/// Calls to the kernel about this process that Swift cannot make. In C they take a variable number of arguments, or are declared
-/// under conditions that Swift's import of the C library does not meet.
+/// Process-related system calls that Swift cannot make directly, because they are variadic or are declared only under
+/// feature macros that Swift's import of the C library does not define.
 package enum ThisProcess {
-    /// Makes this process adopt all of its descendants that lose their parent. They do not become children of process 1, not even
-    /// by `setsid` and a double fork.
+    /// Makes this process adopt its orphaned descendants. They are not reparented to PID 1, even after `setsid` and a
+    /// double fork.
     ///
-    /// - Returns: whether the kernel agreed.
+    /// - Returns: Whether the call succeeded.
     package static func becomeSubreaper() -> Bool { cprocess_become_subreaper() == 0 }
 
-    /// Makes the kernel kill this process when the thread that forked it ends.
+    /// Makes the kernel kill this process when the thread that forked it exits.
     ///
-    /// - Returns: whether the kernel agreed.
+    /// - Returns: Whether the call succeeded.
     package static func dieWithParent() -> Bool { cprocess_signal_on_parent_death(SIGKILL) == 0 }
 
-    /// Names the calling thread. `ps` and `killall` use the name of the main thread. The kernel keeps 15 bytes.
+    /// Sets the name of the calling thread, truncated to 15 bytes. `ps` and `killall` use the name of the main thread.
     package static func setName(_ name: String) { cprocess_name_thread(name) }
 
-    /// Overwrites the command line of this process that others see, in `ps` and `pkill -f`. Text that is too long for its place is
-    /// cut off.
+    /// Overwrites the command line that `ps` and `pkill -f` see for this process. The text is truncated to the length
+    /// of the original command line.
     package static func setCommandLine(_ text: String) {
-        // The kernel tells where the command line is: in fields 48 and 49, counted behind the name, which may contain anything.
+        // Fields 48 and 49 hold the address range of the command line. Count fields from the end of the process name,
+        // which may contain any character.
         guard let file = fopen("/proc/self/stat", "re") else { return }
         defer { fclose(file) }
         var line = [CChar](repeating: 0, count: 4096)
@@ -29,33 +30,35 @@ package enum ThisProcess {
         let bytes = line.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
         let fields = String(decoding: bytes, as: UTF8.self).split(separator: ")").last?.split(separator: " ") ?? []
         guard fields.count > 46, let start = UInt(fields[45]), let end = UInt(fields[46]), start < end,
-            let place = UnsafeMutablePointer<UInt8>(bitPattern: start)
+            let buffer = UnsafeMutablePointer<UInt8>(bitPattern: start)
         else { return }
         let length = Int(end - start)
-        place.update(repeating: 0, count: length)
-        // The last byte stays zero, by which the kernel knows the end.
-        for (index, byte) in text.utf8.prefix(length - 1).enumerated() { place[index] = byte }
+        buffer.update(repeating: 0, count: length)
+        // Keep the last byte zero, because the kernel uses it to find the end of the command line.
+        for (index, byte) in text.utf8.prefix(length - 1).enumerated() { buffer[index] = byte }
     }
 
-    /// Makes a copy of this process. Call this only while the process has one thread: whatever other threads are in the middle of
-    /// would stay so forever in the copy.
+    /// Forks this process. Call this only while the process is single-threaded, because any work in progress on other
+    /// threads would never complete in the child.
     ///
-    /// - Returns: the copy's process ID; 0 in the copy; -1 if no process is available.
+    /// - Returns: The child's process ID in the parent, 0 in the child, or -1 if the fork fails.
     package static func fork() -> Int32 { cprocess_fork() }
 
-    /// The environment, for a child that is started. Only this thread may change it meanwhile.
+    /// The environment to pass to a child process. No other thread may modify the environment while it is in use.
     package static var environment: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>? { cprocess_environment() }
 
-    /// Makes a child's group the foreground group of the terminal before the program runs, so that no read comes too early.
+    /// Makes a child's process group the terminal's foreground group before its program starts, so that it cannot read
+    /// from the terminal too early.
     ///
-    /// - Parameter actions: a `posix_spawn_file_actions_t`. For Swift, this is a different type in each module that imports C.
+    /// - Parameter actions: A `posix_spawn_file_actions_t`. It is passed as a raw pointer because Swift sees a
+    ///   different type in each module that imports it from C.
     package static func giveTerminal(_ terminal: Int32, toChildOf actions: UnsafeMutableRawPointer) {
         posix_spawn_file_actions_addtcsetpgrp_np(
             actions.assumingMemoryBound(to: posix_spawn_file_actions_t.self), terminal)
     }
 
-    /// The time in nanoseconds on the clock that also counts while the machine sleeps (`CLOCK_BOOTTIME`). It is the same for all
-    /// processes.
+    /// The current `CLOCK_BOOTTIME` in nanoseconds. This clock keeps counting during system sleep and is the same for
+    /// all processes.
     package static var bootTime: Int64 {
         var time = timespec()
         clock_gettime(CLOCK_BOOTTIME, &time)

@@ -1,16 +1,16 @@
-/// An unsigned number with a decimal point, kept exactly.
+/// An unsigned decimal number, stored without rounding.
 struct DecimalNumber {
     let text: Substring
-    /// All digits, without the point.
+    /// All digits as one integer, ignoring the decimal point.
     private let digits: Int128
     let fractionDigits: Int
 
-    /// No clock counts finer than a nanosecond.
-    private static let mostFractionDigits = 9
-    /// With this limit the number fits 128 bits, even with a fraction, and in days.
-    private static let mostWholeDigits = 14
+    /// No clock has a resolution finer than a nanosecond.
+    private static let maximumFractionDigits = 9
+    /// Keeps the digits within 128 bits, even for a number of days with a fraction.
+    private static let maximumWholeDigits = 14
 
-    /// Reads the number at the start of `rest`, and removes it from there.
+    /// Parses the number at the start of `rest` and removes it from `rest`.
     init(takingFrom rest: inout Substring) throws(InvalidDuration) {
         let whole = rest.prefix(while: \.isASCIIDigit)
         var fraction: Substring = ""
@@ -18,18 +18,18 @@ struct DecimalNumber {
         if end < rest.endIndex, rest[end] == "." {
             fraction = rest[rest.index(after: end)...].prefix(while: \.isASCIIDigit)
             end = fraction.endIndex
-            guard !fraction.isEmpty else { throw InvalidDuration("a digit is missing after the point") }
+            guard !fraction.isEmpty else { throw InvalidDuration("a digit is missing after the decimal point") }
         }
         guard !whole.isEmpty || !fraction.isEmpty else {
             throw InvalidDuration("'\(rest)' does not begin with a number")
         }
-        guard fraction.count <= Self.mostFractionDigits else {
+        guard fraction.count <= Self.maximumFractionDigits else {
             throw InvalidDuration(
-                "it has \(fraction.count) digits after the point",
-                hint: "at most \(Self.mostFractionDigits) count"
+                "it has \(fraction.count) digits after the decimal point",
+                hint: "use at most \(Self.maximumFractionDigits)"
             )
         }
-        guard whole.drop(while: { $0 == "0" }).count <= Self.mostWholeDigits,
+        guard whole.drop(while: { $0 == "0" }).count <= Self.maximumWholeDigits,
             let digits = Int128("0" + whole + fraction)
         else { throw InvalidDuration.tooLong }
         text = rest[..<end]

@@ -9,13 +9,15 @@ extension Duration {
     /// }
     /// ```
     ///
-    /// Units are `d`, `h`, `m`, `s`, `ms`, `us` (or `µs`) and `ns`, each at most once and from large to small. Only the
-    /// last number may have a fraction.
+    /// The units are `d`, `h`, `m`, `s`, `ms`, `us` (or `µs`) and `ns`. Each may appear at most once, in order from
+    /// largest to smallest. Only the last number may have a fraction.
     ///
-    /// - Throws: ``InvalidDuration``, which says what is wrong and how to write a duration.
+    /// - Throws: ``InvalidDuration``, which describes the mistake and the expected format.
     public init(argument text: String) throws(InvalidDuration) {
         guard !text.isEmpty else { throw InvalidDuration("it is empty") }
-        guard !text.hasPrefix("-") else { throw InvalidDuration("it is negative", hint: "durations are zero or more") }
+        guard !text.hasPrefix("-") else {
+            throw InvalidDuration("it is negative", hint: "a duration must be zero or more")
+        }
         var rest = Substring(text)
         var total = Duration.zero
         var previous: DurationUnit?
@@ -24,14 +26,14 @@ extension Duration {
             let unit = try DurationUnit(takingFrom: &rest, isOnly: previous == nil, after: number)
             if let previous, unit >= previous {
                 throw InvalidDuration(
-                    unit == previous ? "'\(unit)' comes twice" : "'\(unit)' comes after '\(previous)'",
-                    hint: "write units from large to small, as in 1m30s"
+                    unit == previous ? "'\(unit)' appears twice" : "'\(unit)' comes after '\(previous)'",
+                    hint: "write units from largest to smallest, as in 1m30s"
                 )
             }
             guard rest.isEmpty || number.fractionDigits == 0 else {
                 throw InvalidDuration(
-                    "'\(number.text)\(unit)' has a fraction and is not the last part",
-                    hint: "write 1h30m"
+                    "'\(number.text)\(unit)' has a fraction, which only the last part may have",
+                    hint: "use whole numbers, as in 1h30m"
                 )
             }
             total += try number.duration(of: unit)
@@ -41,18 +43,19 @@ extension Duration {
         self = total
     }
 
-    /// A hundred years. Longer durations are mistakes, and sums of shorter ones fit every clock.
+    /// One hundred years. A longer duration is assumed to be a mistake, and sums of shorter ones do not overflow any
+    /// clock.
     static let longestArgument = Duration.seconds(100 * 365 * 86_400)
 }
 
-/// The reason why a text is not a duration.
+/// The error thrown when a string is not a valid duration.
 public struct InvalidDuration: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The mistake, and how to write a duration.
+    /// A description of the mistake, followed by a hint about the expected format.
     public let description: String
 
-    init(_ reason: String, hint: String = "write 500ms, 2s, 1m30s or a number of seconds") {
+    init(_ reason: String, hint: String = "use a value such as 500ms, 2s or 1m30s, or a number of seconds") {
         description = "\(reason); \(hint)"
     }
 
-    static let tooLong = InvalidDuration("it is too long", hint: "a duration is at most 100 years")
+    static let tooLong = InvalidDuration("it is too long", hint: "the maximum is 100 years")
 }

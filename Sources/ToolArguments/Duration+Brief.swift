@@ -1,5 +1,6 @@
 extension Duration {
-    /// A text for people: `850 µs`, `350 ms`, `1.2 s`, `1 min 20 s`, `2 h 5 min`. Negative durations begin with `-`.
+    /// A short human-readable form, such as `850 µs`, `350 ms`, `1.2 s`, `1 min 20 s` or `2 h 5 min`. Negative
+    /// durations begin with `-`.
     public var brief: String {
         if self < .zero { return "-" + (Duration.zero - self).brief }
         if self < .microseconds(1) { return self == .zero ? "0 s" : "\(whole(.nanoseconds(1))) ns" }
@@ -18,8 +19,8 @@ extension Duration {
         return minutes % 60 == 0 ? "\(minutes / 60) h" : "\(minutes / 60) h \(minutes % 60) min"
     }
 
-    /// A text for a duration that grows while somebody watches. The unit does not change in the first minute, so this
-    /// is `0.1 s` rather than `85 ms`.
+    /// A form for a running timer. The unit stays the same during the first minute, so it shows `0.1 s` rather than
+    /// `85 ms`.
     public var stopwatch: String {
         guard self >= .zero, self < .seconds(60) else { return brief }
         let tenths = whole(.milliseconds(100))

@@ -26,14 +26,14 @@ enum DurationUnit: String, CaseIterable, Comparable, CustomStringConvertible {
         lhs.attoseconds < rhs.attoseconds
     }
 
-    /// Reads the unit at the start of `rest`, and removes it from there. The unit may only be missing if `isOnly` is
-    /// set, that is, if `number` is the only one; it is then seconds.
+    /// Parses the unit at the start of `rest` and removes it from `rest`. The unit may be omitted only if `isOnly` is
+    /// set, which means that `number` is the only number in the argument. It then defaults to seconds.
     init(takingFrom rest: inout Substring, isOnly: Bool, after number: DecimalNumber) throws(InvalidDuration) {
         let letters = rest.prefix { !$0.isASCIIDigit && $0 != "." }
         rest = rest[letters.endIndex...]
         if letters.isEmpty {
-            // "1.2.3" ends up here as well, with ".3" left.
-            guard rest.isEmpty else { throw InvalidDuration("'\(rest)' does not belong there") }
+            // Input such as "1.2.3" also reaches this point, with ".3" remaining.
+            guard rest.isEmpty else { throw InvalidDuration("unexpected '\(rest)' after the number") }
             guard isOnly else { throw InvalidDuration("'\(number.text)' has no unit") }
             self = .second
         } else if let unit = DurationUnit(rawValue: String(letters)) {
@@ -43,7 +43,7 @@ enum DurationUnit: String, CaseIterable, Comparable, CustomStringConvertible {
             self = .microsecond
         } else {
             let known = Self.allCases.map(\.rawValue).joined(separator: ", ")
-            throw InvalidDuration("'\(letters)' is not a unit", hint: "units are \(known)")
+            throw InvalidDuration("'\(letters)' is not a unit", hint: "the valid units are \(known)")
         }
     }
 }

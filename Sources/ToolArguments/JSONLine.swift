@@ -25,7 +25,7 @@ public struct JSONLine: Sendable {
         add(key, literal: "[" + values.map(\.text).joined(separator: ",") + "]")
     }
 
-    /// Adds an array of texts.
+    /// Adds an array of strings.
     public mutating func add(_ key: String, _ values: [String]) {
         add(key, literal: "[" + values.map(Self.quoted).joined(separator: ",") + "]")
     }
@@ -43,7 +43,8 @@ public struct JSONLine: Sendable {
             case "\"": text += "\\\""
             case "\\": text += "\\\\"
             case "\n": text += "\\n"
-            // Escaped even where JSON would allow them as they are: people read these lines, too.
+            // Escape terminal control characters even where JSON allows them, because this output is also read in
+            // terminals.
             case _ where scalar.steersTerminals:
                 for unit in Character(scalar).utf16 {
                     let hex = String(unit, radix: 16)

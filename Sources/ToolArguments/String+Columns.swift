@@ -1,6 +1,6 @@
 extension String {
-    /// The number of columns that the text takes in a terminal: two for a Chinese character or an emoji, none for a
-    /// combining accent.
+    /// The display width of the string in terminal columns. A Chinese character or an emoji takes two columns, and a
+    /// combining accent takes none.
     public var columns: Int { reduce(0) { $0 + $1.columns } }
 
     /// Returns the longest prefix that fits `limit` columns of a terminal.
@@ -19,7 +19,7 @@ extension String {
 }
 
 extension Character {
-    /// A composed character takes as many columns as its widest part.
+    /// A grapheme cluster is as wide as its widest scalar.
     fileprivate var columns: Int {
         isASCII ? 1 : unicodeScalars.map(\.columns).max() ?? 0
     }
@@ -33,7 +33,7 @@ extension Unicode.Scalar {
         }
     }
 
-    /// The scripts of East Asia, which terminals show two columns wide: https://www.unicode.org/reports/tr11/
+    /// The East Asian ranges that terminals display two columns wide: https://www.unicode.org/reports/tr11/
     private static let wide: [ClosedRange<UInt32>] = [
         0x1100...0x115F, 0x2E80...0x303E, 0x3041...0x4DBF, 0x4E00...0xA4CF, 0xA960...0xA97F, 0xAC00...0xD7A3,
         0xF900...0xFAFF, 0xFE30...0xFE6F, 0xFF01...0xFF60, 0xFFE0...0xFFE6, 0x20000...0x3FFFD,

@@ -15,16 +15,28 @@ public enum Terminal {
     /// Whether standard output is a terminal.
     public static var isInteractive: Bool { isatty(STDOUT_FILENO) == 1 }
 
-    /// The current size of the window behind standard output; 80 × 24 if it is not known.
+    /// The current size of the terminal on standard output, or 80 × 24 if it is unknown.
     public static var size: Size {
+        let size = reportedSize(of: STDOUT_FILENO)
+        return size.columns > 0 && size.rows > 0 ? size : defaultSize
+    }
+
+    /// Returns the current width of the terminal on `descriptor`, or 80 if it is unknown.
+    package static func columns(of descriptor: Int32) -> Int {
+        let columns = reportedSize(of: descriptor).columns
+        return columns > 0 ? columns : defaultSize.columns
+    }
+
+    private static let defaultSize = Size(columns: 80, rows: 24)
+
+    /// Queries the kernel for the window size. A dimension is zero if it is unknown.
+    private static func reportedSize(of descriptor: Int32) -> Size {
         var window = winsize()
-        guard ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &window) == 0, window.ws_col > 0, window.ws_row > 0 else {
-            return Size(columns: 80, rows: 24)
-        }
+        guard ioctl(descriptor, UInt(TIOCGWINSZ), &window) == 0 else { return Size(columns: 0, rows: 0) }
         return Size(columns: Int(window.ws_col), rows: Int(window.ws_row))
     }
 
-    /// Whether lines on standard output may be redrawn in place: it is a terminal that knows the usual control codes.
+    /// Whether standard output is a terminal that supports the control codes needed to redraw lines in place.
     public static var canRedraw: Bool { canRedraw(STDOUT_FILENO) }
 
     /// Whether lines may be redrawn in place on `descriptor`.
@@ -32,13 +44,14 @@ public enum Terminal {
         isatty(descriptor) == 1 && !["", "dumb"].contains(variable("TERM") ?? "")
     }
 
-    /// Whether this process belongs to the job that has the terminal behind `descriptor`. Also `true` if no job has it.
+    /// Whether this process is in the foreground group of the terminal on `descriptor`. Also `true` if there is no
+    /// foreground group.
     public static func isInForeground(_ descriptor: Int32) -> Bool {
         let job = tcgetpgrp(descriptor)
         return job < 0 || job == getpgrp()
     }
 
-    /// Whether colours are wanted; see https://no-color.org.
+    /// Whether coloured output is enabled; see https://no-color.org.
     public static var wantsColor: Bool {
         (variable("NO_COLOR") ?? "").isEmpty
     }
@@ -50,17 +63,17 @@ public enum Terminal {
         return lowercased.contains("utf-8") || lowercased.contains("utf8")
     }
 
-    /// Writes all of `text` at once, without a buffer.
+    /// Writes all of `text` immediately, without buffering.
     ///
-    /// - Returns: `true` if all of it was written. It is not if the reader is gone, or a disk is full.
+    /// - Returns: `false` if the write failed, for example because the reader closed the pipe or the disk is full.
     @discardableResult
     public static func write(_ text: String, to descriptor: Int32 = STDOUT_FILENO) -> Bool {
         failure(writing: text, to: descriptor) == nil
     }
 
-    /// Does the same as ``write(_:to:)``, and returns the reason of a failure.
+    /// Writes `text` like ``write(_:to:)``, but returns the cause of a failure.
     ///
-    /// - Returns: The `errno`; `nil` if everything was written.
+    /// - Returns: The `errno`, or `nil` if everything was written.
     public static func failure(writing text: String, to descriptor: Int32 = STDOUT_FILENO) -> Int32? {
         var text = text
         return text.withUTF8 { bytes in

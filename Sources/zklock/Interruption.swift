@@ -2,16 +2,16 @@ import ArgumentParser
 import Glibc
 import Locking
 
-/// A command that has znodes to remove when it is interrupted: they would delay others until the session expires, or
-/// stay for good.
+/// A subcommand that must delete its znodes when it is interrupted. Otherwise they would block other clients until the
+/// session expires, or remain permanently.
 protocol CleansUp: AsyncParsableCommand {}
 
-/// A signal that asks zklock to end while such a command runs.
+/// Handles termination signals while a ``CleansUp`` subcommand is running.
 enum Interruption {
     private static let signals = [SIGHUP, SIGINT, SIGTERM]
     private static let first = Locked<Int32?>(nil)
 
-    /// Makes the first such signal cancel `task`. A second one ends zklock at once.
+    /// Installs handlers so that the first signal cancels `task` and a second one terminates zklock immediately.
     static func cancels(_ task: Task<Void, Never>) {
         SignalPipe.catchSignals(signals)
         SignalPipe.forward { number in
@@ -23,7 +23,7 @@ enum Interruption {
         }
     }
 
-    /// Ends zklock by the signal, if there was one.
+    /// Terminates zklock according to the signal that it received, if any.
     static func carryOut() {
         if let number = first.withLock({ $0 }) { RunEnding(signal: number).carryOut() }
     }

@@ -3,21 +3,21 @@ import Locking
 import ToolArguments
 import ZooKeeper
 
-/// Shows how far some work has come, once a person has waited for two seconds. Shows nothing if standard error is not a
-/// terminal.
+/// A progress indicator on standard error that appears once an operation has run for two seconds. It prints nothing if
+/// standard error is not a terminal.
 final class ProgressLine: Sendable {
     private struct State {
-        /// When the next line is due.
+        /// The earliest time for the next update.
         var next = ContinuousClock.now + .seconds(2)
         var isShown = false
     }
 
     private let state = Locked(State())
-    private let isWatched = Terminal.canRedraw(STDERR_FILENO)
+    private let isTerminal = Terminal.canRedraw(STDERR_FILENO)
 
     /// Replaces the line, at most five times a second.
     func tell(_ text: @autoclosure () -> String) {
-        guard isWatched else { return }
+        guard isTerminal else { return }
         let isDue = state.withLock { state in
             guard ContinuousClock.now >= state.next else { return false }
             state.next = .now + .milliseconds(200)
@@ -33,7 +33,7 @@ final class ProgressLine: Sendable {
     }
 
     private func write(_ text: String) {
-        // Somebody may be typing beside a job in the background.
+        // Do not draw from a background job, because the user may be typing at the terminal.
         guard Terminal.isInForeground(STDERR_FILENO) else { return }
         Terminal.write("\r\u{1b}[K\(text)", to: STDERR_FILENO)
     }

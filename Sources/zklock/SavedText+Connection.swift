@@ -5,16 +5,16 @@ extension Credential {
     /// Reads `user:password` from the first line that is neither empty nor a comment (`#`). Spaces around the user and
     /// the password are ignored.
     ///
-    /// - Parameter source: The name of the source, for messages.
-    /// - Throws: `ValidationError`, which never quotes the text.
+    /// - Parameter source: The file or variable that the text came from, for use in error messages.
+    /// - Throws: `ValidationError` if the text is malformed. The message never quotes the text.
     init(saved text: String, in source: String) throws {
         let lines = text.split(whereSeparator: \.isNewline).map(\.trimmed)
         guard let line = lines.first(where: { !$0.isEmpty && !$0.hasPrefix("#") }) else {
-            throw ValidationError("\(source) is empty: write user:password")
+            throw ValidationError("\(source) is empty: expected user:password")
         }
         let parts = line.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(\.trimmed)
-        guard parts.count == 2 else { throw ValidationError("\(source) has no colon: write user:password") }
-        guard !parts[0].isEmpty else { throw ValidationError("\(source) has no user: write user:password") }
+        guard parts.count == 2 else { throw ValidationError("\(source) has no colon: expected user:password") }
+        guard !parts[0].isEmpty else { throw ValidationError("\(source) has no user: expected user:password") }
         self = .digest(user: parts[0], password: parts[1])
     }
 
@@ -27,21 +27,21 @@ extension Credential {
     }
 }
 
-/// A list of servers as people write it: with spaces, semicolons or line ends between the servers, or as other tools
-/// write an address.
+/// A leniently parsed server list. Servers may also be separated by spaces, semicolons or line breaks, and the list may
+/// start with the `zk://` or `zookeeper://` scheme that other tools use.
 struct ServerList {
-    /// The list as ZooKeeper's own clients expect it: `host:port,host:port/chroot`.
+    /// The list as a standard ZooKeeper connect string: `host:port,host:port/chroot`.
     let text: String
 
-    /// - Parameter source: The name of the source, for messages.
+    /// - Parameter source: The option or variable that the text came from, for use in error messages.
     /// - Throws: `ValidationError` if the text is not a list of servers.
-    init(_ written: String, in source: String) throws {
-        var rest = written.trimmed
+    init(_ input: String, in source: String) throws {
+        var rest = input.trimmed
         for scheme in ["zk://", "zookeeper://"] where rest.lowercased().hasPrefix(scheme) {
             rest.removeFirst(scheme.count)
         }
         let root = rest.contains("://") ? rest.endIndex : rest.firstIndex(of: "/") ?? rest.endIndex
-        // After a scheme, other tools accept user:password@host.
+        // Other tools accept user:password@host after the scheme, so give a specific error for that form.
         guard !rest[..<root].contains("@") else {
             throw ValidationError("\(source): remove the user and password, and use ZKLOCK_AUTH or --auth-file")
         }

@@ -1,12 +1,12 @@
 import Glibc
 
-/// A short text that somebody has saved in a file or an environment variable, with whatever an editor, a shell or
-/// Windows adds to it.
+/// Reads short text from a file or an environment variable, tolerating the encodings and extra characters that editors,
+/// shells and Windows introduce.
 enum SavedText {
-    /// Enough for a credential and the comments around it.
-    private static let longest = 65_536
+    /// Large enough for a credential and any comments around it.
+    private static let maximumLength = 65_536
 
-    /// Returns the bytes of a small file or a pipe; `nil`, with `errno` set, if it cannot be read.
+    /// Returns the contents of a small file or a pipe. If it cannot be read, returns `nil` and leaves `errno` set.
     static func bytes(ofFile path: String) -> [UInt8]? {
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { return nil }
@@ -17,7 +17,7 @@ enum SavedText {
         }
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 4096)
-        while bytes.count < longest {
+        while bytes.count < maximumLength {
             let count = read(file, &buffer, buffer.count)
             if count == 0 { break }
             guard count > 0 else {
@@ -29,8 +29,8 @@ enum SavedText {
         return bytes
     }
 
-    /// Reads UTF-8, or UTF-16 as Windows saves it; returns `nil` for anything else. A guess at a code page could name
-    /// the wrong user.
+    /// Decodes UTF-8, or UTF-16 as saved by Windows. Returns `nil` for any other encoding, because guessing a code page
+    /// could produce the wrong user name.
     static func text(_ bytes: [UInt8]) -> String? {
         switch (bytes.first, bytes.dropFirst().first) {
         case (0xFF, 0xFE), (.some, 0): utf16(bytes, isBigEndian: false)
@@ -49,8 +49,8 @@ enum SavedText {
 }
 
 extension StringProtocol {
-    /// The text without what surrounds it invisibly: whitespace, line ends, a byte-order mark. Quotes around the whole
-    /// text are removed, too, since files for `docker --env-file` keep them.
+    /// The text without leading or trailing whitespace, line breaks and byte order marks. Quotes around the whole text
+    /// are also removed, because `docker --env-file` leaves them in the value.
     var trimmed: String {
         var text = Substring(self).unicodeScalars
         while let first = text.first, first.isBlank { text.removeFirst() }

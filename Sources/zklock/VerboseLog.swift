@@ -1,8 +1,8 @@
 import Locking
 import Logging
 
-/// Writes messages of the client and of the C library as lines of `--verbose`. Each line appears at most once a minute,
-/// since a server that is down is tried several times a second.
+/// Prints the log messages of the client and the C library for `--verbose`. Identical lines are printed at most once a
+/// minute, because the client retries an unreachable server several times a second.
 struct VerboseLog: LogHandler {
     var metadata = Logger.Metadata()
     var logLevel = Logger.Level.warning
@@ -17,13 +17,13 @@ struct VerboseLog: LogHandler {
 
     func log(event: LogEvent) {
         let text = Self.text("\(event.message)", event.metadata ?? [:])
-        let isNews = Self.written.withLock { written in
+        let shouldPrint = Self.written.withLock { written in
             let now = ContinuousClock.now
             if let last = written[text], now - last < .seconds(60) { return false }
             written[text] = now
             return true
         }
-        if isNews { Zklock.complain(text) }
+        if shouldPrint { Zklock.complain(text) }
     }
 
     static func text(_ message: String, _ metadata: Logger.Metadata) -> String {

@@ -5,14 +5,14 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Writes output, and ends the process.
+/// Output and process termination.
 extension Zklock {
-    /// The first failure to write to standard output.
+    /// The `errno` of the first failed write to standard output.
     private static let outputError = Locked<Int32?>(nil)
 
-    /// Writes to standard output. If that fails, zklock exits with a failure in the end.
+    /// Writes to standard output. A failure is recorded, and ``finish()`` reports it when zklock exits.
     ///
-    /// - Returns: Whether the text was written, so that more may follow.
+    /// - Returns: Whether the write succeeded. If it did not, the caller should stop producing output.
     @discardableResult
     static func show(_ text: String) -> Bool {
         guard let code = Terminal.failure(writing: text) else { return true }
@@ -25,7 +25,8 @@ extension Zklock {
         Terminal.write("zklock: \(text.plain)\n", to: STDERR_FILENO)
     }
 
-    /// Exits, with 0 if everything was written. A reader that has stopped reading, such as `head`, has what it wants.
+    /// Exits with 0, or with 125 if a write to standard output failed. A broken pipe is not a failure, because a reader
+    /// such as `head` closes the pipe once it has read enough.
     static func finish() -> Never {
         if let code = outputError.withLock({ $0 }), code != EPIPE {
             complain("cannot write to standard output: \(String(cString: strerror(code)))")
@@ -34,7 +35,8 @@ extension Zklock {
         Glibc.exit(0)
     }
 
-    /// Exits with the message and the status for `error`, which may also be a request for help.
+    /// Prints the message for `error` and exits with the matching status. ArgumentParser also reports a request for
+    /// help as an error.
     static func end(_ error: any Error) -> Never {
         if error is ZklockError || error is LockError || error is ZooKeeperError {
             complain("\(error)")

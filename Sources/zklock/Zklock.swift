@@ -8,7 +8,7 @@ import ZooKeeperLocks
 struct Zklock: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "zklock",
-        abstract: "A fair lock across machines for commands and people, over ZooKeeper.",
+        abstract: "Run commands under a fair distributed lock in ZooKeeper, and inspect or manage locks.",
         discussion: """
             Examples:
               zklock run /locks/backup -- ./backup.sh
@@ -21,7 +21,7 @@ struct Zklock: ParsableCommand {
               zklock revoke /locks/deploy --reason "hotfix" --wait 30s
               zklock break /locks/deploy --token 4294967312
 
-            The servers are those of --servers, or else of ZKLOCK_SERVERS; the default is localhost:2181.
+            Specify the servers with --servers or ZKLOCK_SERVERS. The default is localhost:2181.
             """,
         version: "zklock 0.1.0-dev",
         subcommands: [
@@ -43,9 +43,9 @@ struct Zklock: ParsableCommand {
 
     /// Parses the arguments.
     ///
-    /// If the first one names a subcommand, that one parses the others, since parsing takes most of the time until zklock
-    /// connects. If they are wrong or ask for help, all are parsed from the top, so that the answer names the whole
-    /// command.
+    /// Parsing accounts for most of the start-up time before zklock connects. If the first argument is a subcommand,
+    /// that subcommand therefore parses the rest directly. If the arguments are invalid or request help, they are
+    /// parsed again from the root command, so that the output shows the full command name.
     private static func command(for arguments: [String]) throws -> any ParsableCommand {
         let subcommand = configuration.subcommands.first { $0.configuration.commandName == arguments.first }
         if let command = try? subcommand?.parseAsRoot(Array(arguments.dropFirst())) { return command }
@@ -68,9 +68,10 @@ struct Zklock: ParsableCommand {
         }
     }
 
-    /// Runs `body` in a task, and exits. Other threads begin here.
+    /// Runs `body` in a task, then exits. This is where the process starts its first additional threads.
     ///
-    /// - Parameter cleansUp: Whether a signal that asks zklock to end has to wait for `body`, which it cancels.
+    /// - Parameter cleansUp: Whether a termination signal cancels `body` and waits for it to finish, instead of
+    ///   terminating zklock immediately.
     static func inTasks(cleansUp: Bool = false, _ body: sending @escaping @concurrent () async throws -> Void) -> Never
     {
         let task = Task {
@@ -84,7 +85,7 @@ struct Zklock: ParsableCommand {
             }
         }
         if cleansUp { Interruption.cancels(task) }
-        // This thread has nothing more to do, but signals may interrupt it.
+        // Park the main thread. `pause` returns whenever a signal is handled, so call it in a loop.
         while true { pause() }
     }
 }
@@ -93,16 +94,16 @@ struct Zklock: ParsableCommand {
 enum ExitStatus: Int32, CaseIterable {
     /// The lock was lost while the command ran, or before it could be started.
     case lost = 123
-    /// The lock was not obtained in time.
+    /// The wait for the lock timed out.
     case notObtained = 124
-    /// zklock itself failed: no connection, missing rights, a wrong token.
+    /// zklock itself failed, for example because of a connection failure, a missing permission or a wrong token.
     case failed = 125
     /// The command was found, but it cannot be run.
     case cannotRun = 126
     /// The command was not found.
     case notFound = 127
 
-    /// Creates the status for a command that could not be started, from the `errno`.
+    /// Maps the `errno` of a failed command launch to an exit status.
     init(startError: Int32) {
         self = startError == ENOENT ? .notFound : .cannotRun
     }

@@ -14,7 +14,7 @@ struct DurationArgumentTests {
             ("0000000000000000000001s", .seconds(1)),
         ] as [(String, Duration)]
     )
-    func reads(_ text: String, _ duration: Duration) throws {
+    func validDurationIsParsed(_ text: String, _ duration: Duration) throws {
         #expect(try Duration(argument: text) == duration)
     }
 
@@ -24,20 +24,21 @@ struct DurationArgumentTests {
         ("1S", "'S' is not a unit"), ("1e3", "'e' is not a unit"), ("s", "does not begin with a number"),
         ("abc", "does not begin with a number"), ("+1s", "does not begin with a number"),
         ("1s1h", "'h' comes after 's'"),
-        ("1s2s", "'s' comes twice"), ("1m30", "'30' has no unit"), ("1.", "missing after the point"),
-        ("1.s", "missing after the point"), (".", "missing after the point"), ("1.2.3", "'.3' does not belong"),
+        ("1s2s", "'s' appears twice"), ("1m30", "'30' has no unit"), ("1.", "missing after the decimal point"),
+        ("1.s", "missing after the decimal point"), (".", "missing after the decimal point"),
+        ("1.2.3", "unexpected '.3'"),
         ("1.5h30m", "has a fraction"), ("36501d", "too long"), ("36500d1ns", "too long"),
         ("99999999999999999999999999999999999999999999s", "too long"), ("99999999999999d", "too long"),
-        ("99999999999999.999999999d", "too long"), ("0.0000000001s", "10 digits after the point"),
+        ("99999999999999.999999999d", "too long"), ("0.0000000001s", "10 digits after the decimal point"),
         ("٣s", "does not begin"),
         ("½s", "does not begin"), ("1s\n", "is not a unit"), ("inf", "does not begin"), ("1\u{0}", "is not a unit"),
     ])
-    func refuses(_ text: String, _ reason: String) {
+    func invalidDurationIsRejected(_ text: String, _ reason: String) {
         let error = #expect(throws: InvalidDuration.self) { try Duration(argument: text) }
         #expect(error?.description.contains(reason) == true, "\(error?.description ?? "no error")")
     }
 
-    @Test func everyRefusalSaysHowToWriteIt() {
+    @Test func everyErrorIncludesAHint() {
         for text in ["", "-1s", "5x", "s", "1s1h", "1m30", "1.5h30m", "36501d"] {
             let error = #expect(throws: InvalidDuration.self) { try Duration(argument: text) }
             #expect(error?.description.contains("; ") == true)

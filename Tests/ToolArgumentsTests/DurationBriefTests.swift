@@ -12,7 +12,7 @@ struct DurationBriefTests {
             (.milliseconds(3_599_500), "1 h"), (.seconds(7500), "2 h 5 min"), (.milliseconds(-350), "-350 ms"),
         ] as [(Duration, String)]
     )
-    func formats(_ duration: Duration, _ text: String) {
+    func briefRoundsToASuitableUnit(_ duration: Duration, _ text: String) {
         #expect(duration.brief == text)
     }
 
@@ -22,7 +22,7 @@ struct DurationBriefTests {
             (.milliseconds(-5), "-5 ms"),
         ] as [(Duration, String)]
     )
-    func runsLikeAStopwatch(_ duration: Duration, _ text: String) {
+    func stopwatchShowsTenthsDuringTheFirstMinute(_ duration: Duration, _ text: String) {
         #expect(duration.stopwatch == text)
     }
 

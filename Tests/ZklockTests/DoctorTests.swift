@@ -3,21 +3,21 @@ import Testing
 @testable import zklock
 
 @Suite struct DoctorTests {
-    @Test func serversAreFoundInAConnectString() {
+    @Test func connectStringIsSplitIntoServers() {
         #expect(
             ServerProbe.servers(in: "zk1:2181, zk2:2182,[::1]:2183/app").map(\.name) == [
                 "zk1:2181", "zk2:2182", "[::1]:2183",
             ])
     }
 
-    @Test func answersAreRead() {
-        let answer = ServerAnswer(
+    @Test func fourLetterResponseIsParsed() {
+        let response = ServerAnswer(
             "Zookeeper version: 3.9.3-c26634f34490bb0ea7a09cc51e05ede3b4e320ee, built on 2024\nMode: follower\nmaxClientCnxns=60\n"
         )
-        #expect(answer["Mode"] == "follower")
-        #expect(answer["maxClientCnxns"] == "60")
-        #expect(answer["Nothing"] == nil)
-        #expect(answer.version == [3, 9, 3])
+        #expect(response["Mode"] == "follower")
+        #expect(response["maxClientCnxns"] == "60")
+        #expect(response["Nothing"] == nil)
+        #expect(response.version == [3, 9, 3])
     }
 
     @Test(
@@ -26,21 +26,21 @@ import Testing
             ([3, 9, 3], true), ([3, 9, 4], false),
             ([3, 10, 0], false), ([3, 6, 3], true),
         ] as [([Int], Bool)])
-    func olderServersAreNamed(version: [Int], isOld: Bool) {
+    func versionsThatMayLoseTransactionsAreDetected(version: [Int], isOld: Bool) {
         #expect(ServerAnswer.mayLoseTransactions(version) == isOld)
     }
 
-    @Test func moreLockPathsThanAServerRemovesAreTold() {
+    @Test func childCountAtContainerRemovalRateGetsAdvice() {
         #expect(DoctorCommand.adviceOnPaths(count: 9_999) == nil)
         #expect(DoctorCommand.adviceOnPaths(count: 10_000)?.contains("StripedLock") == true)
     }
 
-    @Test func serversOfLinesToComeAreNamed() {
+    @Test func newerReleaseLinesCountAsUntested() {
         #expect(ServerAnswer.isTested([3, 5, 3]) && ServerAnswer.isTested([3, 9, 12]))
         #expect(!ServerAnswer.isTested([3, 10, 0]) && !ServerAnswer.isTested([4, 0]))
     }
 
-    @Test func theTimeoutFitsTheRoundTrips() {
+    @Test func recommendedTimeoutScalesWithWriteLatency() {
         #expect(TimeoutCheck.recommended(worstWrite: .milliseconds(2)) == .seconds(10))
         #expect(TimeoutCheck.recommended(worstWrite: .milliseconds(500)) == .seconds(25))
         #expect(TimeoutCheck.recommended(worstWrite: .seconds(100)) == .seconds(600))

@@ -10,42 +10,42 @@ import Testing
                 takesTerminal: true, reportsTypedSignals: true)),
         .extend(12), .signal(15), .resume, .stop, .resign,
     ])
-    func ordersArriveAsTheyWereSent(order: GuardianOrder) {
-        #expect(GuardianOrder(text: order.text) == order)
+    func requestsRoundTripThroughText(request: GuardianOrder) {
+        #expect(GuardianOrder(text: request.text) == request)
     }
 
     @Test(arguments: [
         GuardianReport.started(pid: 12), .refused, .failed(2), .suspended(20), .stopping(overdue: true),
         .stopping(overdue: false), .resigning, .typed(2), .killing, .ended(status: 256, stopped: true, left: 3),
     ])
-    func reportsArriveAsTheyWereSent(report: GuardianReport) {
+    func reportsRoundTripThroughText(report: GuardianReport) {
         #expect(GuardianReport(text: report.text) == report)
     }
 
     @Test(arguments: ["", "start", "extend", "extend x", "ended 1", "what 1"])
-    func nothingElseIsUnderstood(text: String) {
+    func malformedMessagesAreRejected(text: String) {
         #expect(GuardianOrder(text: text) == nil)
         #expect(GuardianReport(text: text) == nil)
     }
 
-    @Test func theKillComesBeforeTheEndOfTheLease() {
+    @Test func killIsDueBeforeTheLeaseExpires() {
         var plan = StopPlan(deadline: 10_000, killAfter: 2000, margin: 500)
         #expect(plan.stopDue == 7500)
         plan.begin(at: 7500)
         #expect(plan.killDue == 9500)
     }
 
-    @Test func whoIsToldLateHasLessTime() {
+    @Test func lateStopShortensTheGracePeriod() {
         var plan = StopPlan(deadline: 10_000, killAfter: 2000, margin: 500)
         plan.begin(at: 9000)
         #expect(plan.killDue == 9500)
-        // The plan is made once: what is extended later changes nothing.
+        // The kill deadline is set only once. Extending the lease afterwards does not move it.
         plan.deadline = 90_000
         plan.begin(at: 9100)
         #expect(plan.killDue == 9500)
     }
 
-    @Test func aLossWithTimeLeftGrantsTheWholeGrace() {
+    @Test func earlyStopGetsTheFullGracePeriod() {
         var plan = StopPlan(deadline: 10_000, killAfter: 2000, margin: 500)
         #expect(!plan.hasBegun)
         plan.begin(at: 1000)
@@ -53,7 +53,7 @@ import Testing
         #expect(plan.hasBegun)
     }
 
-    @Test func statusesAreReadAsShellsHaveThem() {
+    @Test func waitStatusIsDecodedLikeAShell() {
         #expect(WaitStatus(0).exitCode == 0)
         #expect(WaitStatus(7 << 8).exitCode == 7)
         #expect(WaitStatus(9).exitCode == 137)
@@ -64,14 +64,14 @@ import Testing
         #expect(WaitStatus(7 << 8).suspendedBy == nil)
     }
 
-    @Test func namesOfProcessesMayHaveAnythingInThem() throws {
+    @Test func statParsingHandlesParenthesesInProcessNames() throws {
         let entry = try #require(ProcessTree.Entry(stat: "12 (a) (b) S) Z 7 3 9 0 -1"))
         #expect((entry.pid, entry.parent, entry.group, entry.isZombie) == (12, 7, 3, true))
         #expect(ProcessTree.Entry(stat: "no process") == nil)
         #expect(ProcessTree.Entry(stat: "12 (a) S") == nil)
     }
 
-    @Test func descendantsAreFoundWhicheverGroupTheyAreIn() throws {
+    @Test func descendantsAreFoundInAnyProcessGroup() throws {
         func entry(_ pid: Int32, _ parent: Int32, _ state: Character = "S") throws -> ProcessTree.Entry {
             try #require(ProcessTree.Entry(stat: "\(pid) (x) \(state) \(parent) \(pid)"))
         }
@@ -80,7 +80,7 @@ import Testing
         ])
         #expect(tree.descendants(of: 2).map(\.pid) == [3, 4, 7])
         #expect(tree.descendants(of: 5) == [])
-        // Whatever a table that changes while it is read may claim.
+        // `/proc` can change while it is being read, so the table may even contain a cycle.
         #expect(ProcessTree([try entry(2, 3), try entry(3, 2)]).descendants(of: 2).map(\.pid) == [3])
     }
 }

@@ -5,12 +5,12 @@ import Testing
 
 @testable import zklock
 
-/// The manual page says what the program can do, and nothing else.
+/// Checks that the man page documents exactly the subcommands and options that exist.
 @Suite struct ManualTests {
     private static let path =
         #filePath.split(separator: "/").dropLast(3).reduce("") { "\($0)/\($1)" } + "/examples/zklock/zklock.1"
 
-    /// What the argument parser tells of a program.
+    /// The parts of ArgumentParser's JSON help dump that these tests use.
     private struct Dump: Decodable {
         struct Command: Decodable {
             var commandName: String
@@ -38,7 +38,7 @@ import Testing
         try JSONDecoder().decode(Dump.self, from: Data(Zklock._dumpHelp().utf8)).command.all.dropFirst().map { $0 }
     }
 
-    @Test func everyCommandAndEveryOptionIsThere() throws {
+    @Test func manPageListsEverySubcommandOptionAndExitStatus() throws {
         let lines = Set(try page().split(separator: "\n").map(String.init))
         let commands = try commands()
         #expect(commands.count >= 9)
@@ -54,9 +54,9 @@ import Testing
         for status in ExitStatus.allCases { #expect(lines.contains(".It \(status.rawValue)")) }
     }
 
-    @Test func nothingIsThereThatDoesNotExist() throws {
+    @Test func manPageMentionsOnlyExistingOptions() throws {
         let names = try commands().flatMap { $0.arguments ?? [] }.flatMap { $0.names ?? [] }.map(\.name)
-        // The argument parser's own.
+        // ArgumentParser adds this option itself.
         let known = Set(names + ["generate-completion-script"])
         for line in try page().split(separator: "\n") where line.hasPrefix(".") {
             for part in line.split(separator: " ") where part.hasPrefix("\\-") && part.count > 2 {
@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    @Test func itIsWellFormed() throws {
+    @Test func manPagePassesMandocLint() throws {
         guard let tool = popen("command -v mandoc > /dev/null && mandoc -Tlint -Wwarning '\(Self.path)' 2>&1", "r")
         else {
             Issue.record("no shell")
@@ -75,7 +75,7 @@ import Testing
         let count = fread(&output, 1, output.count, tool)
         let text = String(decoding: output[..<count], as: UTF8.self)
         let isMissing = pclose(tool) != 0 && text.isEmpty
-        if isMissing { print("not checked: there is no mandoc here") }
+        if isMissing { print("skipped: mandoc is not installed") }
         #expect(text == "")
     }
 }

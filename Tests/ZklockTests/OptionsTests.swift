@@ -5,7 +5,7 @@ import ZooKeeper
 @testable import zklock
 
 @Suite struct OptionsTests {
-    @Test func aCommandLineIsRead() throws {
+    @Test func runArgumentsAreParsed() throws {
         let command = try #require(
             Zklock.parseAsRoot([
                 "run", "--timeout", "1m30s", "--label", "x", "--kill-after", "500ms", "/a/b", "--", "ls", "-l", "--",
@@ -18,7 +18,8 @@ import ZooKeeper
 
     @Test(
         arguments: [
-            (["run", "/x"], "command"), (["run", "/x", "--"], "command"), (["run", "x", "--", "ls"], "'x' is no path"),
+            (["run", "/x"], "command"), (["run", "/x", "--"], "command"),
+            (["run", "x", "--", "ls"], "'x' is not a valid"),
             (["run", "/", "--", "ls"], "cannot be a lock"),
             (["run", "--try", "--timeout", "1s", "/x", "--", "ls"], "--try"),
             (["run", "--conflict-exit-code", "256", "/x", "--", "ls"], "0 to 255"),
@@ -27,14 +28,14 @@ import ZooKeeper
             (["run", "--quiet", "--verbose", "/x", "--", "ls"], "both"),
             (["run", "--timeout", "soon", "/x", "--", "ls"], "soon"),
             (["run", "--shared", "--permits", "2", "/x", "--", "ls"], "both"),
-            (["run", "--permits", "0", "/x", "--", "ls"], "1 or more"),
+            (["run", "--permits", "0", "/x", "--", "ls"], "from 1 to"),
             (["run", "--permits", "2", "--recognize", "kazoo", "/x", "--", "ls"], "other libraries"),
             (["run", "--recognize", "flock", "/x", "--", "ls"], "kazoo"), (["elect", "/x"], "command"),
             (["elect", "--try", "/x", "--", "ls"], "--try"),
             (["elect", "--kill-after", "5s", "--session-timeout", "20s", "/x", "--", "ls"], "a fifth"),
-            (["break", "/x"], "--token"), (["ls", "x"], "'x' is no path"),
+            (["break", "/x"], "--token"), (["ls", "x"], "'x' is not a valid"),
         ] as [([String], String)])
-    func whatIsWrongIsSaid(arguments: [String], text: String) {
+    func invalidArgumentsProduceAUsageError(arguments: [String], text: String) {
         let error = #expect(throws: (any Error).self) { _ = try Zklock.parseAsRoot(arguments) }
         guard let error else { return }
         #expect(Zklock.fullMessage(for: error).contains(text), "\(Zklock.fullMessage(for: error))")

@@ -13,7 +13,7 @@ import ZooKeeper
             data: data)
     }
 
-    @Test func aQueueIsATable() throws {
+    @Test func queueIsFormattedAsAnAlignedTable() throws {
         let queue = QueueSnapshot(
             path: try NodePath("/l"),
             entries: [
@@ -24,18 +24,18 @@ import ZooKeeper
         #expect(lines.count == 4)
         #expect(lines[0].split(separator: " ") == ["TOKEN", "SINCE", "WHO", "NODE"])
         #expect(lines[1].hasPrefix("holds  9      1 min  web1:12 (deploy) "))
-        #expect(lines[2].hasPrefix("1      10     1 min  kazoo's (stays until it is deleted by hand) "))
+        #expect(lines[2].hasPrefix("1      10     1 min  kazoo's (persistent until deleted manually) "))
         #expect(lines[1].hasSuffix(" _c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000001"))
-        // The columns stand beneath each other.
+        // The columns are aligned.
         let widths: [Int] = lines[..<3].map { line in
             let last = line.split(separator: " ").last
             return line.count - (last?.count ?? 0)
         }
         #expect(Set(widths).count == 1)
-        #expect(lines[3] == "no contenders: config")
+        #expect(lines[3] == "other child znodes: config")
     }
 
-    @Test func linesForProgramsHaveEverything() throws {
+    @Test func jsonLinesContainAllFields() throws {
         let queue = QueueSnapshot(
             path: try NodePath("/l"),
             entries: [try entry(1, token: 9, Owner(host: "web1", pid: 12, label: "a\"b", entered: 0).data)])
@@ -46,20 +46,20 @@ import ZooKeeper
         #expect(QueueText.line(watching: queue).text.hasPrefix(#"{"event":"queue","path":"/l","contenders":[{"node":"#))
     }
 
-    @Test func whatOthersWriteDoesNotSteerTheTerminal() throws {
+    @Test func tableReplacesControlCharacters() throws {
         let owner = Owner(host: "web1", pid: 12, label: "\u{1B}[2J", entered: 0)
         let queue = QueueSnapshot(
             path: try NodePath("/l"), entries: [try entry(1, token: 9, owner.data)], others: ["\u{202E}x"])
         let table = QueueText.table(queue, now: 0)
-        #expect(table.contains("web1:12 (?[2J)") && table.hasSuffix("no contenders: ?x\n"), "\(table)")
+        #expect(table.contains("web1:12 (?[2J)") && table.hasSuffix("other child znodes: ?x\n"), "\(table)")
     }
 
-    @Test func wideCharactersAreWide() {
+    @Test func alignmentAccountsForWideCharacters() {
         let table = QueueText.aligned([["WHO", "NODE"], ["日本", "a"], ["deploy 🚀", "b"]])
         #expect(table == "WHO        NODE\n日本       a\ndeploy 🚀  b\n")
     }
 
-    @Test func whoWaitsSeesWhere() throws {
+    @Test func statusLineShowsPositionHolderAndElapsedTime() throws {
         let queue = QueueSnapshot(
             path: try NodePath("/l"),
             entries: [
@@ -69,10 +69,10 @@ import ZooKeeper
         #expect(line == "zklock: /l: 1 ahead, held by web1:12, waiting for 1 min 1 s")
     }
 
-    @Test func nothingIsMadeUpAboutAContenderThatMayNotBeRead() throws {
+    @Test func unreadableContenderIsShownWithPlaceholders() throws {
         let name = try #require(ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000000"))
         let hidden = QueueEntry(name, at: try NodePath("/l/\(name.string)"), Stat(), data: nil)
-        #expect(QueueText.who(hidden) == "\(name.string) (no right to read it)")
+        #expect(QueueText.who(hidden) == "\(name.string) (no read permission)")
         let table = QueueText.table(QueueSnapshot(path: try NodePath("/l"), entries: [hidden]), now: 61_000)
         #expect(table.contains("holds  0      ?  "), "\(table)")
         #expect(HoldingSince.moment(name, hidden, parent: Stat(), record: nil) == nil)

@@ -4,7 +4,7 @@ import ZooKeeper
 
 @testable import zklock
 
-/// Who one is and where the servers are, as people save it.
+/// Parsing of credentials and server lists in the various forms that users save them in.
 @Suite struct SavedTextTests {
     private static let clean = "me:se:crét"
 
@@ -25,7 +25,7 @@ import ZooKeeper
             utf16(clean, isBigEndian: false, mark: false), utf16(clean, isBigEndian: true, mark: false),
         ]
 
-    @Test(arguments: savedCredentials) func aCredentialIsReadAsTheCleanFile(bytes: [UInt8]) throws {
+    @Test(arguments: savedCredentials) func credentialIsParsedRegardlessOfEncodingAndWhitespace(bytes: [UInt8]) throws {
         #expect(try Credential(saved: bytes, in: "x") == .digest(user: "me", password: "se:crét"))
     }
 
@@ -33,7 +33,7 @@ import ZooKeeper
         ("", "is empty"), (" \n\t\n", "is empty"), ("# me:secret\n", "is empty"), ("secret", "no colon"),
         (":secret", "no user"),
     ])
-    func whatIsWrongIsNamedAndNotQuoted(text: String, reason: String) throws {
+    func malformedCredentialIsReportedWithoutQuotingIt(text: String, reason: String) throws {
         let error = #expect(throws: ValidationError.self) {
             _ = try Credential(saved: Array(text.utf8), in: "the file")
         }
@@ -41,7 +41,7 @@ import ZooKeeper
         #expect(message.contains("the file") && message.contains(reason) && !message.contains("secret"), "\(message)")
     }
 
-    @Test func aCodePageIsNotGuessed() throws {
+    @Test func latin1CredentialIsRejected() throws {
         // "crét" in Latin-1.
         let error = #expect(throws: ValidationError.self) {
             _ = try Credential(saved: Array("me:cr".utf8) + [0xE9, 0x74], in: "x")
@@ -54,7 +54,7 @@ import ZooKeeper
         "zk1:2181 zk2:2181/app", "zk1:2181\nzk2:2181\n/app", "zk://zk1:2181,zk2:2181/app",
         "ZooKeeper://zk1:2181,zk2:2181/app", "\u{FEFF}zk1:2181,zk2:2181/app", "\"zk1:2181,zk2:2181/app\"",
     ])
-    func serversAreReadAsTheyAreWritten(text: String) throws {
+    func serverListVariantsAreNormalized(text: String) throws {
         #expect(try ServerList(text, in: "x").text == "zk1:2181,zk2:2181/app")
     }
 
@@ -62,7 +62,7 @@ import ZooKeeper
         ("http://zk1:2181", "scheme"), ("zk1", "port"), ("zk1:99999", "99999"), ("", "empty"), ("/app", "no hosts"),
         ("zk://me:secret@zk1:2181", "--auth-file"),
     ])
-    func serversThatCannotBeMeantAreRefused(text: String, reason: String) throws {
+    func invalidServerListIsRejected(text: String, reason: String) throws {
         let error = #expect(throws: ValidationError.self) { _ = try ServerList(text, in: "ZKLOCK_SERVERS") }
         let message = try #require(error).message
         #expect(message.hasPrefix("ZKLOCK_SERVERS: ") && message.contains(reason), "\(message)")

@@ -3,37 +3,39 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The measurements of `zklock bench`. Each lasts for ``duration``.
+/// The measurements of `zklock bench`. Each one runs for ``duration``.
 struct Bench: Sendable {
-    /// At least one.
+    /// Never empty.
     let clients: [ZooKeeperClient]
     let duration: Duration
-    /// A path of this run alone.
+    /// A path that is unique to this run.
     let path: NodePath
     private let progress = ProgressLine()
 
-    /// How many requests are on their way when a capacity is measured, unless there are more sessions.
-    private static let requestsAtOnce = 256
+    /// The number of requests kept in flight during a capacity measurement. If there are more sessions than this, each
+    /// session has one.
+    private static let requestsInFlight = 256
 
     init(clients: [ZooKeeperClient], duration: Duration, path: NodePath) {
         (self.clients, self.duration, self.path) = (clients, duration, path)
     }
 
-    private var written: NodePath { path.appending(unchecked: "write") }
+    private var writePath: NodePath { path.appending(unchecked: "write") }
     private var free: NodePath { path.appending(unchecked: "free") }
     private var queue: NodePath { path.appending(unchecked: "queue") }
 
-    /// Deletes the znodes of this run. The queues have to be empty.
+    /// Deletes the znodes created by this run. The lock queues must be empty.
     func cleanUp() async {
-        for node in [written, free, queue, path] { try? await clients[0].delete(node) }
+        for node in [writePath, free, queue, path] { try? await clients[0].delete(node) }
     }
 
-    // MARK: One at a time
+    // MARK: Latency
 
-    /// Measures single writes. Comes first, since it creates the znode that ``capacity(for:)`` uses.
+    /// Measures the latency of single writes. Call this first, because it creates the znode that ``capacity(for:)``
+    /// uses.
     func writes() async throws -> BenchLatency {
-        try await clients[0].ensureExists(written, mode: .persistent)
-        return try await latency(of: .write) { _ = try await clients[0].set(written, data: []) }
+        try await clients[0].ensureExists(writePath, mode: .persistent)
+        return try await latency(of: .write) { _ = try await clients[0].set(writePath, data: []) }
     }
 
     func freeLocks() async throws -> BenchLatency {
@@ -45,7 +47,7 @@ struct Bench: Sendable {
 
     func handOvers() async throws -> BenchLatency {
         let subject = BenchLatency.Subject.handOver(sessions: clients.count)
-        // Many tasks write here, but only while they hold the lock.
+        // Shared by all tasks, but each one updates it only while holding the distributed lock.
         let log = Locked<(released: ContinuousClock.Instant?, times: [Duration])>((nil, []))
         let locks = try clients.map { try DistributedLock(queue, client: $0) }
         let (_, elapsed) = try await repeating(subject.title, tasks: locks.count) { task in
@@ -70,28 +72,29 @@ struct Bench: Sendable {
         return BenchLatency(subject, times: times.withLock { $0 }, elapsed: elapsed)
     }
 
-    // MARK: Many at once
+    // MARK: Throughput
 
-    /// Measures how many of the requests that keep sessions and leases the servers answer in a second.
+    /// Measures how many keep-alive requests the servers handle per second: reads for sessions, or quorum writes for
+    /// leases.
     func capacity(for subject: BenchCapacity.Subject) async throws -> BenchCapacity {
-        let tasks = max(Self.requestsAtOnce, clients.count)
+        let tasks = max(Self.requestsInFlight, clients.count)
         let (count, elapsed) = try await repeating(subject.title, tasks: tasks) { task in
             let client = clients[task % clients.count]
             switch subject {
-            case .reads: _ = try await client.exists(written)
+            case .reads: _ = try await client.exists(writePath)
             case .writes:
-                var proof = Transaction()
-                proof.check(written)
-                try await client.commit(proof)
+                var heartbeat = Transaction()
+                heartbeat.check(writePath)
+                try await client.commit(heartbeat)
             }
         }
         return BenchCapacity(
             subject: subject, rate: BenchLatency.rate(count, in: elapsed), sessionTimeout: clients[0].sessionTimeout)
     }
 
-    /// Calls `body` again and again in each of `tasks` tasks, with the number of the task.
+    /// Starts `tasks` concurrent tasks, each of which calls `body` in a loop with its task index.
     ///
-    /// - Returns: The number of all calls, and the time until the last one had ended.
+    /// - Returns: The total number of calls, and the time until the last one finished.
     private func repeating(
         _ title: String, tasks: Int, _ body: @escaping @Sendable (Int) async throws -> Void
     ) async throws -> (count: Int, elapsed: Duration) {

@@ -1,33 +1,34 @@
 import ToolArguments
 import ZooKeeper
 
-/// How many requests the servers answered in a second, and how many clients would use that up.
+/// The measured request rate, and the number of clients that would saturate it.
 struct BenchCapacity: Sendable {
     enum Subject: String, Sendable {
-        /// What keeps the session of a client that holds nothing.
+        /// The requests that keep the session of an idle client alive.
         case reads
-        /// What keeps the lease of a client that holds a lock or is next for one.
+        /// The requests that renew the lease of a client that holds a lock or is next in line.
         case writes
 
-        var title: String { "many \(rawValue) at once" }
+        var title: String { "concurrent \(rawValue)" }
     }
 
     var subject: Subject
-    /// Requests in a second.
+    /// Requests per second.
     var rate: Int
     var sessionTimeout: Duration
 
     private var clients: Int { Int(Double(rate) * (sessionTimeout / .seconds(Session.upkeepsPerTimeout))) }
-    /// A grant takes a create and a delete.
+    /// Grants per second. Each grant costs two writes: a create and a delete.
     private var grants: Int { rate / 2 }
 
     var text: String {
-        let users =
+        let load =
             switch subject {
             case .reads: "\(clients) idle clients"
-            case .writes: "\(grants) grants a second, or \(clients) clients that hold or are next,"
+            case .writes: "\(grants) grants per second, or \(clients) clients that hold a lock or are next in line,"
             }
-        return "\(subject.title): \(rate) a second; used up by \(users) at a session timeout of \(sessionTimeout.brief)"
+        return "\(subject.title): \(rate) per second; saturated by \(load) "
+            + "at a session timeout of \(sessionTimeout.brief)"
     }
 
     var json: JSONLine {

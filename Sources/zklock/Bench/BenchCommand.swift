@@ -6,18 +6,18 @@ import ZooKeeper
 struct BenchCommand: AsyncParsableCommand, CleansUp {
     static let configuration = CommandConfiguration(
         commandName: "bench",
-        abstract: "Measure how fast locks are on these servers.",
+        abstract: "Measure lock performance on the given servers.",
         discussion: """
-            The first measurement is of a single write, which all others are compared with. The second is of a free \
-            lock: one session takes a lock that nobody else wants and releases it, again and again, which takes as \
-            long as two writes. The third is of a hand-over: several sessions queue for one lock, and the time counts \
-            from the beginning of a release to the next grant, which takes as long as one. Where it takes much longer, \
-            the processors of this machine or of the servers are busy. Do not run this on a busy ensemble.
+            Takes three measurements. The first is a single write, which is the baseline for the others. The second is \
+            an uncontended lock that one session acquires and releases in a loop; each cycle should take as long as \
+            two writes. The third is a handover between sessions that queue for one lock, timed from the start of a \
+            release to the next grant; it should take as long as one write. Much longer times indicate that the CPUs \
+            of this machine or of the servers are busy. Do not run this against a busy ensemble.
 
-            With --capacity, two more measurements send reads, and then writes, 256 at a time. They tell how many \
-            clients would use up that rate. Plan for far fewer: requests over many connections cost the servers more. \
-            If this machine is far from the servers, or its processors are the limit, run zklock on several at once, \
-            and add the figures.
+            With --capacity, two more measurements send reads and then writes, 256 at a time, and report how many \
+            clients would saturate the measured rate. Plan for far fewer clients, because requests cost the servers \
+            more when they are spread over many connections. If this machine is far from the servers or is limited by \
+            its CPU, run zklock on several machines concurrently and add up the results.
 
             Examples:
               zklock bench
@@ -30,29 +30,31 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     @Option(help: .init("How long each measurement lasts.", valueName: "duration"), transform: Duration.init(argument:))
     var duration = Duration.seconds(3)
 
-    @Option(help: "How many sessions queue for one lock.")
+    @Option(help: "The number of sessions that compete for the lock.")
     var sessions = 4
 
-    @Flag(help: "Also load the servers fully, to find out how many clients they can keep.")
+    @Flag(help: "Also put the servers under full load to estimate how many clients they can support.")
     var capacity = false
 
-    @Flag(help: "Write one JSON object per line for each measurement.")
+    @Flag(help: "Print one line of JSON for each measurement.")
     var json = false
 
-    @Argument(help: "The path for the locks (default: /zklock-bench).", transform: ConnectionOptions.path)
+    @Argument(help: "The parent path for the test locks (default: /zklock-bench).", transform: ConnectionOptions.path)
     var path = BenchCommand.defaultPath
 
     private static let defaultPath = NodePath.root.appending(unchecked: "zklock-bench")
 
     mutating func validate() throws {
-        guard (2...500).contains(sessions) else { throw ValidationError("--sessions \(sessions): choose 2 to 500") }
+        guard (2...500).contains(sessions) else {
+            throw ValidationError("--sessions must be from 2 to 500, but is \(sessions)")
+        }
         guard duration >= .milliseconds(100), duration <= .seconds(600) else {
-            throw ValidationError("--duration \(duration.brief): choose 100 ms to 10 minutes")
+            throw ValidationError("--duration must be between 100 ms and 10 minutes, but is \(duration.brief)")
         }
     }
 
     func run() async throws {
-        // A reader that leaves early, such as `head`, must not end zklock before it has deleted its znodes.
+        // If a reader such as `head` closes the pipe early, zklock must survive long enough to delete its znodes.
         signal(SIGPIPE, SIG_IGN)
         let configuration = try connection.configuration()
         var clients: [ZooKeeperClient] = []
@@ -68,12 +70,12 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     }
 
     private func measureAndCleanUp(_ clients: [ZooKeeperClient]) async throws {
-        // Others may have znodes below the path that was named.
+        // Use a unique child path, because other clients may have znodes under the given path.
         let name = "bench-" + String(UInt64.random(in: 0 ... .max), radix: 36)
         let bench = Bench(clients: clients, duration: duration, path: path.appending(unchecked: name))
         var error: (any Error)?
         do { try await measure(bench) } catch let failure { error = failure }
-        // In a task of its own, since this one may be cancelled.
+        // Clean up in a separate task, because this one may have been cancelled.
         await Task { [path] in
             await bench.cleanUp()
             if path == Self.defaultPath { try? await clients[0].delete(path) }
@@ -81,26 +83,27 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
         if let error { throw error }
     }
 
-    /// Takes the measurements, for as long as their results can be written.
+    /// Runs the measurements, stopping early if a result cannot be written.
     private func measure(_ bench: Bench) async throws {
         let writes = try await bench.writes()
-        guard tell(writes, beside: writes), tell(try await bench.freeLocks(), beside: writes),
-            tell(try await bench.handOvers(), beside: writes), capacity, tell(try await bench.capacity(for: .reads))
+        guard report(writes, baseline: writes), report(try await bench.freeLocks(), baseline: writes),
+            report(try await bench.handOvers(), baseline: writes), capacity,
+            report(try await bench.capacity(for: .reads))
         else { return }
-        _ = tell(try await bench.capacity(for: .writes))
+        _ = report(try await bench.capacity(for: .writes))
     }
 
-    /// - Returns: Whether more may follow.
-    private func tell(_ latency: BenchLatency, beside writes: BenchLatency) -> Bool {
+    /// - Returns: `false` if writing to standard output failed.
+    private func report(_ latency: BenchLatency, baseline writes: BenchLatency) -> Bool {
         guard let text = latency.text(beside: writes) else {
-            Zklock.complain("\(latency.subject.title): not once; choose a longer --duration")
+            Zklock.complain("\(latency.subject.title): no samples were collected; use a longer --duration")
             return true
         }
         return Zklock.show((json ? latency.json.text : text) + "\n")
     }
 
-    /// - Returns: Whether more may follow.
-    private func tell(_ capacity: BenchCapacity) -> Bool {
+    /// - Returns: `false` if writing to standard output failed.
+    private func report(_ capacity: BenchCapacity) -> Bool {
         Zklock.show((json ? capacity.json.text : capacity.text) + "\n")
     }
 }

@@ -1,7 +1,7 @@
 import ToolArguments
 import ZooKeeper
 
-/// How long something took each time that `zklock bench` did it.
+/// The latency samples for one operation measured by `zklock bench`.
 struct BenchLatency: Sendable {
     enum Subject: Sendable {
         case write, freeLock
@@ -10,8 +10,8 @@ struct BenchLatency: Sendable {
         var title: String {
             switch self {
             case .write: "write a znode"
-            case .freeLock: "take and release a free lock"
-            case .handOver(let sessions): "hand over, \(sessions) sessions"
+            case .freeLock: "acquire and release a free lock"
+            case .handOver(let sessions): "handover, \(sessions) sessions"
             }
         }
 
@@ -23,7 +23,7 @@ struct BenchLatency: Sendable {
             }
         }
 
-        /// How many writes lie between its beginning and its end; `nil` for the write itself.
+        /// The number of sequential writes that the operation takes, or `nil` for the baseline write itself.
         fileprivate var writes: Int? {
             switch self {
             case .write: nil
@@ -34,7 +34,7 @@ struct BenchLatency: Sendable {
     }
 
     let subject: Subject
-    /// The shortest first.
+    /// Sorted in ascending order.
     private let times: [Duration]
     private let rate: Int
 
@@ -44,17 +44,18 @@ struct BenchLatency: Sendable {
         rate = Self.rate(times.count, in: elapsed)
     }
 
-    /// Returns the number for one second.
+    /// Converts a count to a rate per second.
     static func rate(_ count: Int, in elapsed: Duration) -> Int { Int(Double(count) / (elapsed / .seconds(1))) }
 
-    /// Returns the line for people, or `nil` if there are no times.
+    /// Returns the human-readable result, or `nil` if there are no samples.
     ///
-    /// - Parameter writes: The times of single writes.
+    /// - Parameter writes: The baseline latency of single writes.
     func text(beside writes: BenchLatency) -> String? {
         guard let median = percentile(50), let slow = percentile(99) else { return nil }
-        let line = "\(subject.title): p50 \(median.brief), p99 \(slow.brief), \(rate) a second (\(times.count) times)"
+        let line =
+            "\(subject.title): p50 \(median.brief), p99 \(slow.brief), \(rate) per second (\(times.count) samples)"
         guard let expected = subject.writes, let write = writes.percentile(50) else { return line }
-        return line + "; as long as \((median / write * 10).rounded() / 10) writes, expected \(expected)"
+        return line + "; equivalent to \((median / write * 10).rounded() / 10) writes, expected \(expected)"
     }
 
     var json: JSONLine {
@@ -67,7 +68,7 @@ struct BenchLatency: Sendable {
         return line
     }
 
-    private func percentile(_ share: Int) -> Duration? {
-        times.isEmpty ? nil : times[min(times.count - 1, times.count * share / 100)]
+    private func percentile(_ percent: Int) -> Duration? {
+        times.isEmpty ? nil : times[min(times.count - 1, times.count * percent / 100)]
     }
 }

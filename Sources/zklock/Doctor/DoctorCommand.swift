@@ -7,15 +7,16 @@ import ZooKeeperLocks
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
-        abstract: "Check whether locks will work with these servers, and say what to do if not.",
+        abstract: "Check whether locks will work with the given servers, and suggest fixes.",
         discussion: """
-            This asks each server for its role, connects, measures round trips, and takes and releases a lock beneath \
-            the path. The exit status is 125 if something is wrong; mere hints do not count. zklock is tested with \
-            ZooKeeper \(ServerAnswer.testedVersions).
+            Queries each server for its role, opens a session, measures round-trip times, and acquires and releases a \
+            test lock under the path. The exit status is 125 if any check fails; warnings do not affect it. zklock is \
+            tested with ZooKeeper \(ServerAnswer.testedVersions).
 
             A session timeout of less than four server ticks is an error, because two clients can then hold a lock at \
-            the same time. The tick is read with the four-letter command conf. If a server does not allow that, the \
-            tick is inferred from the shortest and longest session timeouts that it grants, or reported as unknown.
+            the same time. The tick is read with the four-letter command conf. If a server does not allow that \
+            command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
+            unknown.
 
             Examples:
               zklock doctor
@@ -29,15 +30,15 @@ struct DoctorCommand: AsyncParsableCommand {
 
     func run() async throws {
         var findings = Findings()
-        library(&findings)
-        let check = await members(&findings)
+        checkLibrary(&findings)
+        let check = await checkMembers(&findings)
         do {
             var configuration = try connection.configuration()
             configuration.connectTimeout = .seconds(5)
             let client = try await ZooKeeperClient.connect(configuration)
-            await session(client, asked: configuration.sessionTimeout, check, &findings)
-            await lock(client, &findings)
-            await containers(client, &findings)
+            await checkSession(client, requested: configuration.sessionTimeout, check, &findings)
+            await checkLock(client, &findings)
+            await checkContainers(client, &findings)
             await client.close()
         } catch let error as ZooKeeperError {
             findings.bad("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)
@@ -45,38 +46,40 @@ struct DoctorCommand: AsyncParsableCommand {
         guard findings.areGood else { throw ExitCode(ExitStatus.failed.rawValue) }
     }
 
-    private func library(_ findings: inout Findings) {
+    private func checkLibrary(_ findings: inout Findings) {
         do throws(ZooKeeperError) {
             let client = try CClient.opened()
             if client.isThreaded {
                 findings.odd(
                     "the C client in use is \(client.library), with two threads for each session",
-                    "apt install libzookeeper-st2: the build without threads is faster, and is used if installed")
+                    "apt install libzookeeper-st2: the single-threaded build is faster, and is used if installed")
             } else {
-                findings.good("the C client in use is \(client.library), without threads of its own")
+                findings.good("the C client in use is \(client.library), the single-threaded build")
             }
         } catch {
             findings.bad("no C client: \(error.detail)", "apt install libzookeeper-st2")
         }
     }
 
-    private func members(_ findings: inout Findings) async -> TimeoutCheck {
+    private func checkMembers(_ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
         var timings: [ServerTiming] = []
         let servers = ServerProbe.servers(in: connection.checkedServers)
         for server in servers {
             guard let text = await server.ask("srvr") else {
-                findings.bad("\(server.name) does not answer", "is it running, is the port right, does it expect TLS?")
+                findings.bad(
+                    "\(server.name) does not respond",
+                    "check that it is running, that the port is correct, and that it does not require TLS")
                 continue
             }
-            let answer = ServerAnswer(text)
-            guard let mode = answer["Mode"] else {
+            let response = ServerAnswer(text)
+            guard let mode = response["Mode"] else {
                 if text.contains("not currently serving") {
                     findings.odd("\(server.name) is running, but does not serve requests", Remedy.lostQuorum)
                 } else {
                     findings.odd(
                         "\(server.name) responds, but does not report its role",
-                        "allow the command in its configuration: 4lw.commands.whitelist=srvr")
+                        "allow the srvr command in its configuration: 4lw.commands.whitelist=srvr")
                 }
                 continue
             }
@@ -85,21 +88,22 @@ struct DoctorCommand: AsyncParsableCommand {
                 continue
             }
             if mode == "leader" || mode == "standalone" { leaders += 1 }
-            let version = answer.version.map { $0.map(String.init).joined(separator: ".") } ?? "?"
-            findings.good("\(server.name) is \(mode), version \(version), \(answer["Connections"] ?? "?") connections")
-            if let version = answer.version, ServerAnswer.mayLoseTransactions(version) {
+            let version = response.version.map { $0.map(String.init).joined(separator: ".") } ?? "?"
+            findings.good(
+                "\(server.name) is \(mode), version \(version), \(response["Connections"] ?? "?") connections")
+            if let version = response.version, ServerAnswer.mayLoseTransactions(version) {
                 findings.odd(
                     "\(server.name) may lose a transaction when a follower catches up",
                     "update it to 3.8.5, 3.9.4 or later")
-            } else if let version = answer.version, !ServerAnswer.isTested(version) {
+            } else if let version = response.version, !ServerAnswer.isTested(version) {
                 findings.odd(
                     "\(server.name) is newer than the versions that zklock was tested with",
-                    "these are \(ServerAnswer.testedVersions): look for a newer zklock")
+                    "the tested versions are \(ServerAnswer.testedVersions): check for a newer zklock")
             }
             let settings = await server.ask("conf").map(ServerAnswer.init)
             timings.append(await ServerTiming(of: server, settings: settings, isObserver: mode == "observer"))
             if let limit = settings?["maxClientCnxns"] {
-                let advice = "each zklock needs one while it runs or waits"
+                let advice = "each running or waiting zklock needs one"
                 findings.good(
                     "\(server.name) accepts \(limit == "0" ? "any number of" : limit) connections from one address: "
                         + "\(advice)"
@@ -108,15 +112,19 @@ struct DoctorCommand: AsyncParsableCommand {
         }
         let check = TimeoutCheck(servers: timings)
         for finding in check.findings { findings.add(finding) }
-        if leaders == 0, servers.count > 1 { findings.odd("none of these leads", "name all members with --servers") }
+        if leaders == 0, servers.count > 1 {
+            findings.odd("none of these servers is the leader", "list all members in --servers")
+        }
         if leaders > 1 {
-            findings.bad("\(leaders) of these servers lead", "they are not one ensemble: name the members of one")
+            findings.bad(
+                "\(leaders) of these servers are leaders",
+                "they belong to different ensembles: list the members of only one")
         }
         return check
     }
 
-    private func session(
-        _ client: ZooKeeperClient, asked: Duration, _ check: TimeoutCheck, _ findings: inout Findings
+    private func checkSession(
+        _ client: ZooKeeperClient, requested: Duration, _ check: TimeoutCheck, _ findings: inout Findings
     ) async {
         findings.good("connected to \(client.connectedServer ?? "?")")
         do throws(ZooKeeperError) {
@@ -134,18 +142,18 @@ struct DoctorCommand: AsyncParsableCommand {
             }
             let worst = writes.max() ?? .zero
             findings.good(
-                "a read takes \(Self.median(reads).brief), a write \(Self.median(writes).brief), "
-                    + "at worst \(worst.brief)"
+                "median latency: read \(Self.median(reads).brief), write \(Self.median(writes).brief); "
+                    + "slowest write \(worst.brief)"
             )
-            findings.add(check.finding(granted: client.sessionTimeout, requested: asked, worstWrite: worst))
+            findings.add(check.finding(granted: client.sessionTimeout, requested: requested, worstWrite: worst))
         } catch {
             findings.bad(
                 "\(error)",
-                Remedy.text(for: error) ?? "the connection is not good enough for locks, or a quorum is missing")
+                Remedy.text(for: error) ?? "the connection is too unreliable for locks, or the servers have no quorum")
         }
     }
 
-    private func lock(_ client: ZooKeeperClient, _ findings: inout Findings) async {
+    private func checkLock(_ client: ZooKeeperClient, _ findings: inout Findings) async {
         let root = path ?? NodePath.doctor
         let lockPath = root.appending(unchecked: "doctor-\(getpid())")
         do {
@@ -157,21 +165,21 @@ struct DoctorCommand: AsyncParsableCommand {
             let taken = ContinuousClock.now - start
             await lease.release()
             findings.good(
-                "a new lock at \(lockPath) is taken in \(taken.brief), "
-                    + "including missing parents, with token \(lease.fencingToken)"
+                "acquired a new lock at \(lockPath) in \(taken.brief), "
+                    + "including creating missing parents, with token \(lease.fencingToken)"
             )
-            // These are containers. If they cannot be deleted, the servers remove them. If somebody needs them after
-            // all, creating them again takes three requests.
+            // These are container znodes, so the servers remove them if the deletes fail. If another client does need
+            // them, recreating them takes three requests.
             try? await client.delete(lockPath)
             if path == nil { try? await client.delete(root) }
         } catch {
-            findings.bad("no lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
+            findings.bad("cannot acquire a lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
         }
     }
 
-    /// Warns of a path with very many children. The command `conf` does not tell how many idle containers a server
-    /// removes in a minute, but the effect of too low a number shows here.
-    private func containers(_ client: ZooKeeperClient, _ findings: inout Findings) async {
+    /// Warns if the path has a very large number of children. `conf` does not report how many empty containers a server
+    /// removes per minute, but a limit that is too low shows up as a backlog here.
+    private func checkContainers(_ client: ZooKeeperClient, _ findings: inout Findings) async {
         let parent = path ?? .root
         guard let stat = try? await client.exists(parent) else { return }
         guard let advice = Self.adviceOnPaths(count: Int(stat.numChildren)) else {
@@ -180,15 +188,15 @@ struct DoctorCommand: AsyncParsableCommand {
         findings.odd("\(parent) has \(stat.numChildren) children", advice)
     }
 
-    /// The number of idle containers that a server removes in a minute.
+    /// The number of empty containers that a server removes per minute by default.
     static let manyPaths = 10_000
 
-    /// Returns `nil` if there is nothing to say.
+    /// Returns advice for a path with `count` children, or `nil` if the count is not a concern.
     static func adviceOnPaths(count: Int) -> String? {
         guard count >= manyPaths else { return nil }
         return
-            "if each order or request has a lock path of its own, use a StripedLock: "
-            + "servers remove \(manyPaths) idle paths a minute, or as many as -Dznode.container.maxPerMinute allows"
+            "if each order or request has its own lock path, use a StripedLock: "
+            + "servers remove \(manyPaths) unused paths per minute, or as many as -Dznode.container.maxPerMinute allows"
     }
 
     private static func time(
@@ -198,7 +206,7 @@ struct DoctorCommand: AsyncParsableCommand {
         do throws(ZooKeeperError) {
             try await body()
         } catch  where error.code == .notAuthorized {
-            // The root need not be open to everybody: a refusal takes the same time.
+            // The root's ACL may deny access. A denied request takes just as long, so it is still a valid sample.
         }
         return .now - start
     }

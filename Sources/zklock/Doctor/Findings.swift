@@ -1,9 +1,9 @@
 import ZooKeeper
 
-/// One result of `zklock doctor`, with advice unless it is good.
+/// One result of `zklock doctor`. Warnings and failures include advice.
 enum Finding: Hashable, Sendable {
     case good(String)
-    /// A hint, which does not affect the exit status.
+    /// A warning, which does not affect the exit status.
     case odd(String, String)
     case bad(String, String)
 

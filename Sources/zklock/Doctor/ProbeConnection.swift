@@ -6,7 +6,7 @@ struct ProbeConnection {
     private let descriptor: Int32
     private let deadline: ContinuousClock.Instant
 
-    /// Runs `exchange` with each address of the host until it returns a value.
+    /// Tries each of the host's addresses in turn until `exchange` returns a value.
     static func with<Value>(
         host: String, port: String, until deadline: ContinuousClock.Instant, _ exchange: (ProbeConnection) -> Value?
     ) -> Value? {

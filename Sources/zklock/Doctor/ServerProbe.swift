@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// Queries one server directly, over connections of its own.
+/// Queries one server directly over separate TCP connections, bypassing the client.
 struct ServerProbe: Sendable {
     let host: String
     let port: String
@@ -19,8 +19,8 @@ struct ServerProbe: Sendable {
 
     /// Sends a four-letter command.
     ///
-    /// - Returns: The answer; `nil` if there is none in time. A server that does not allow the command says so in its
-    ///   answer (`4lw.commands.whitelist`).
+    /// - Returns: The response, or `nil` if none arrives in time. If the command is not in `4lw.commands.whitelist`,
+    ///   the response says so.
     func ask(_ word: String) async -> String? {
         await exchange { connection in
             guard connection.send(Array(word.utf8)) else { return nil }
@@ -44,14 +44,14 @@ struct ServerProbe: Sendable {
             // ConnectRequest: protocol version, last zxid (two words), timeout, session ID (two words), and a password
             // of 16 bytes.
             guard connection.send(Self.packet([0, 0, 0, milliseconds, 0, 0, 16, 0, 0, 0, 0])),
-                // ConnectResponse: length, protocol version, timeout, and more that is not needed.
+                // ConnectResponse: length, protocol version and timeout. The remaining fields are not needed.
                 let response = connection.receive(upTo: 12), response.count == 12
             else { return nil }
             let words = stride(from: 0, to: 12, by: 4).map { start in
                 response[start..<start + 4].reduce(Int32(0)) { $0 << 8 | Int32($1) }
             }
             guard (16...1024).contains(words[0]), words[1] == 0, words[2] > 0 else { return nil }
-            // Request 1 closes the session (operation -11). The server then closes the connection.
+            // Send closeSession (opcode -11) with xid 1. The server then closes the connection.
             if connection.send(Self.packet([1, -11])) { _ = connection.receive(upTo: 4096) }
             return .milliseconds(words[2])
         }
@@ -63,16 +63,16 @@ struct ServerProbe: Sendable {
     }
 
     private func exchange<Value: Sendable>(_ body: @escaping @Sendable (ProbeConnection) -> Value?) async -> Value? {
-        let answer = Promise<Value?>()
+        let result = Promise<Value?>()
         // Resolving a name and connecting block the thread.
         DetachedThread.start("zk-probe") {
-            answer.resolve(ProbeConnection.with(host: host, port: port, until: .now + .seconds(3), body))
+            result.resolve(ProbeConnection.with(host: host, port: port, until: .now + .seconds(3), body))
         }
-        return await answer.value()
+        return await result.value()
     }
 }
 
-/// The answer of a server: lines with a name and a value.
+/// A server's response to a four-letter command, which has one name and value per line.
 struct ServerAnswer {
     private let lines: [Substring]
 
@@ -90,7 +90,7 @@ struct ServerAnswer {
         return nil
     }
 
-    /// The numbers of the version, such as 3, 9 and 3 in `3.9.3-c26634f…, built on …`.
+    /// The version's components, such as `[3, 9, 3]` for `3.9.3-c26634f…, built on …`.
     var version: [Int]? {
         guard let text = self["Zookeeper version"] else { return nil }
         let numbers = text.prefix { $0 == "." || $0.isASCII && $0.isNumber }.split(separator: ".").compactMap {

@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// What is known about the tick and the session timeouts of one server.
+/// The known tick time and session timeout limits of one server.
 struct ServerTiming: Hashable, Sendable {
     var name: String
     /// The `tickTime` in the server's response to `conf`; `nil` if it does not allow that command.

@@ -3,7 +3,7 @@ import ZooKeeper
 
 /// Checks session timeouts against the servers' tick. With fewer than four ticks, a lease can outlive its session.
 struct TimeoutCheck {
-    /// The servers that serve requests.
+    /// The servers that are currently serving requests.
     var servers: [ServerTiming]
 
     /// The longest known tick.
@@ -12,7 +12,7 @@ struct TimeoutCheck {
 
     /// The longest session timeout that the client accepts from a server.
     private static let longestAccepted = Duration.seconds(3600)
-    private static let allowConf = "allow the command conf (4lw.commands.whitelist=srvr,conf)"
+    private static let allowConf = "allow the conf command (4lw.commands.whitelist=srvr,conf)"
 
     /// The findings that do not depend on a session.
     var findings: [Finding] {
@@ -26,15 +26,15 @@ struct TimeoutCheck {
         let isReported = servers.contains { $0.reportedTick == tick }
         let text =
             "the servers' tick is \(tick.brief)"
-            + (isReported ? "" : ", assuming that their limits for sessions are the default 2 and 20 ticks")
+            + (isReported ? "" : ", assuming that their session timeout limits are the default 2 and 20 ticks")
         if servers.contains(where: { $0.tick != nil && $0.tick != tick }) {
-            findings.append(.odd(text, "some have a shorter one: set the same tickTime in all members"))
+            findings.append(.odd(text, "some servers have a shorter tick: set the same tickTime on all members"))
         } else if tick * 4 > Self.libraryDefault {
             findings.append(
                 .odd(
                     text,
                     "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
-                        + "ticks: set tickTime=2000 in all members, or use at least \(Self.argument(tick * 4)) "
+                        + "ticks: set tickTime=2000 on all members, or use at least \(Self.argument(tick * 4)) "
                         + "in every client"))
         } else {
             findings.append(.good(text))
@@ -62,7 +62,7 @@ struct TimeoutCheck {
     ///
     /// - Parameter worstWrite: The duration of the slowest write that was measured.
     func finding(granted: Duration, requested: Duration, worstWrite: Duration) -> Finding {
-        let text = "session timeout \(granted.brief)" + (granted == requested ? "" : ", asked for \(requested.brief)")
+        let text = "session timeout \(granted.brief)" + (granted == requested ? "" : ", requested \(requested.brief)")
         let needed = Self.recommended(worstWrite: worstWrite)
         let wanted = max(needed, (tick ?? .zero) * 4)
         if let tick, granted < tick * 4 {
@@ -88,7 +88,7 @@ struct TimeoutCheck {
         }
         if granted > ConnectionOptions.sessionTimeouts.upperBound {
             return .odd(
-                "\(text): the locks of a crashed holder stay held for that long",
+                "\(text): a crashed holder's locks stay held for that long",
                 "lower the servers' minSessionTimeout, which is in milliseconds")
         }
         return .good("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
@@ -97,9 +97,9 @@ struct TimeoutCheck {
     private func advice(toUse timeout: Duration) -> String {
         let longest = ConnectionOptions.sessionTimeouts.upperBound
         guard timeout <= longest else {
-            return "lower tickTime in all members: clients can request a session timeout of at most \(longest.brief)"
+            return "lower tickTime on all members: clients can request a session timeout of at most \(longest.brief)"
         }
-        let use = "use --session-timeout \(Self.argument(timeout)) or more, and the same in applications"
+        let use = "use --session-timeout \(Self.argument(timeout)) or more, and set the same timeout in applications"
         guard servers.contains(where: { $0.timeouts.map { $0.upperBound < timeout } ?? false }) else { return use }
         return "raise the servers' maxSessionTimeout to at least \(Self.setting(timeout)), then \(use)"
     }
@@ -112,9 +112,9 @@ struct TimeoutCheck {
 
     /// Returns the session timeout that suits servers whose slowest write took `worstWrite`, regardless of their tick.
     ///
-    /// A lease is renewed six times in a session timeout, and has 1/12 of the timeout to spare if all goes well.
-    /// Four slow writes in a row have to fit into that. Below ten seconds, the election of a new leader would be an
-    /// outage.
+    /// A lease is renewed six times per session timeout and normally has 1/12 of the timeout to spare. Four consecutive
+    /// slow writes must fit into that time. The result is at least ten seconds, because with a shorter timeout a
+    /// ZooKeeper leader election would cause an outage.
     static func recommended(worstWrite: Duration) -> Duration {
         max(.seconds(10), .seconds(min(600, (worstWrite * 48).components.seconds + 1)))
     }

@@ -2,14 +2,17 @@ import Glibc
 import ProcessControl
 import ZooKeeper
 
-/// Starts a program in a process group of its own, with the descriptors of this process.
+/// Starts a program in a new process group. The program inherits this process's file descriptors.
 ///
-/// This uses `posix_spawn` rather than a package. swift-subprocess supports process groups and sessions, but it does
-/// not hand a terminal to the new group before the program runs, so that the first read from the terminal would stop
-/// the program. It does not leave alone the descriptors beyond the first three, which a shell may have opened for the
-/// command. And it waits for the end by itself, while suspensions have to be noticed, too.
+/// This calls `posix_spawn` directly. swift-subprocess supports process groups and sessions, but is unsuitable for
+/// three reasons:
+///
+/// - It cannot make the new group the terminal's foreground group before the program starts, so the program's first
+///   read from the terminal would stop it.
+/// - It does not preserve descriptors beyond the first three, which a shell may have opened for the command.
+/// - It waits for the exit itself, but the guardian also has to detect suspensions.
 struct ChildProcess {
-    /// The program and its arguments, as bytes: arguments need not be text.
+    /// The program and its arguments. They are bytes because arguments need not be valid text.
     var arguments: [[CChar]]
     var mask: SignalMask
     /// The terminal on which the program becomes the foreground group, if any.
@@ -17,12 +20,12 @@ struct ChildProcess {
 
     /// Starts the program.
     ///
-    /// - Returns: Its process id, which is also the id of its group.
+    /// - Returns: The process ID, which is also the process group ID.
     func start() -> Result<pid_t, SpawnError> {
         let name = arguments.first ?? [0]
         switch spawn(name, arguments, search: true) {
         case .failure(let error) where error.code == ENOEXEC:
-            // A script without a `#!` line is run by the shell, as everywhere.
+            // Follow the convention of running a script without a `#!` line through the shell.
             guard case .success(let path) = ProgramFile.find(name), !ProgramFile.isBinary(path) else {
                 return .failure(error)
             }

@@ -1,13 +1,13 @@
 import Glibc
 
-/// The terminal that this process belongs to. The process group in the foreground gets what is typed.
+/// The controlling terminal of this process. Its foreground process group receives keyboard input.
 ///
-/// This is for a process that has SIGTTOU blocked: it may hand over the terminal even from the background.
+/// The process must have SIGTTOU blocked, which allows it to change the foreground group even from the background.
 struct ForegroundTerminal {
     let descriptor: Int32
-    /// The process group that the shell knows as the job.
+    /// The process group that the shell tracks as the job.
     let job: pid_t
-    /// The settings of the terminal before the command.
+    /// The terminal settings from before the command started.
     private let modes: termios?
 
     /// Returns `nil` if there is no terminal, as for daemons.
@@ -19,8 +19,8 @@ struct ForegroundTerminal {
         self.modes = tcgetattr(descriptor, &modes) == 0 ? modes : nil
     }
 
-    /// Restores the settings after a command that was killed, and had no time to do so itself. This does not wait for
-    /// pending output, since the terminal may be stopped.
+    /// Restores the terminal settings after a command that was killed before it could restore them itself. This does
+    /// not wait for pending output, because the terminal may be stopped.
     func restoreModes() {
         guard var modes, isWithJob else { return }
         tcsetattr(descriptor, TCSANOW, &modes)
@@ -33,15 +33,16 @@ struct ForegroundTerminal {
         tcsetpgrp(descriptor, group)
     }
 
-    /// Takes the terminal back if the command has it, or a group that the command gave it to and that is gone.
+    /// Returns the terminal to the job if the foreground group is the command's, or is a group that the command put in
+    /// the foreground and that no longer exists.
     ///
-    /// - Returns: Whether the terminal was taken back.
+    /// - Returns: Whether the foreground group was changed.
     @discardableResult
     func takeBack(from command: pid_t) -> Bool {
         let current = group
         guard current > 0, current != job else { return false }
-        // An interactive command gives the terminal to groups of its own. A shell that has taken it in the meantime
-        // keeps it.
+        // An interactive command may put its own child groups in the foreground. Do not take the terminal from a group
+        // that still exists, such as a shell that has reclaimed it in the meantime.
         guard current == command || kill(-current, 0) != 0 && errno == ESRCH else { return false }
         give(to: job)
         return true

@@ -1,11 +1,11 @@
 import Glibc
 
-/// Decides when to ask all processes to end, and when to kill them. All instants are those of ``BootTime``.
+/// Computes when to send the stop signal to all processes and when to kill them. All times are ``BootTime`` values.
 struct StopPlan: Hashable, Sendable {
-    /// The end of the lease.
+    /// When the lease expires.
     var deadline: Int64 = .max
     var killAfter: Int64 = 0
-    /// How long before the end of the lease all processes have to be dead.
+    /// How long before the lease expires all processes must have exited.
     var margin: Int64 = 0
     private(set) var killDue: Int64?
     var isKilling = false
@@ -20,13 +20,13 @@ struct StopPlan: Hashable, Sendable {
 
     var hasBegun: Bool { killDue != nil }
 
-    /// When to ask the processes to end, so that the kill comes before the end of the lease.
+    /// When to send the stop signal so that the kill still happens before the lease expires.
     var stopDue: Int64 { deadline - margin - killAfter }
 
-    /// When there is something to do next, if nothing else happens before that.
+    /// When the guardian next has to act, unless an event arrives first.
     var nextDue: Int64? {
         guard let killDue else { return deadline == .max ? nil : stopDue }
-        // A process that is born while others are killed is killed in the next round.
+        // Repeat the kill every 10 ms to catch processes that were forked during the previous round.
         return isKilling ? BootTime.now + 10_000_000 : killDue
     }
 
@@ -37,22 +37,22 @@ struct StopPlan: Hashable, Sendable {
 }
 
 extension Guardian {
-    /// How long to go on with processes that cannot be killed.
-    private static var patience: Int64 { 3_000_000_000 }
+    /// How long to keep retrying processes that cannot be killed, in nanoseconds.
+    private static var killTimeout: Int64 { 3_000_000_000 }
 
     mutating func stopWhenDue() {
         guard child != nil else { return }
         let now = BootTime.now
         if !isLost, now >= stop.stopDue { beginStop(overdue: true) }
         guard let killDue = stop.killDue else { return }
-        finishIfAllGone()
+        finishIfAllExited()
         guard child != nil, now >= killDue else { return }
         if !stop.isKilling {
             stop.isKilling = true
             tell(.killing)
         }
         killAll()
-        if now >= killDue + Self.patience { giveUp() }
+        if now >= killDue + Self.killTimeout { finishWithSurvivors() }
     }
 
     mutating func beginStop(overdue: Bool) {
@@ -62,15 +62,14 @@ extension Guardian {
         tell(.stopping(overdue: overdue))
     }
 
-    /// Asks all processes to end. The kill follows when it is due.
+    /// Sends the stop signal to all processes and sets the kill deadline.
     mutating func endAll() {
         guard let child else { return }
         stop.begin(at: BootTime.now)
-        // The process group gets one signal for all of its members, as from a terminal. Then follow the processes that
-        // have left the group.
+        // Signal the process group as a whole, as a terminal would. Then signal each process that has left the group.
         if status == nil {
             kill(-child, stopSignal)
-            // A suspended process would not notice the signal.
+            // A suspended process cannot handle the signal until it is resumed.
             kill(-child, SIGCONT)
         }
         for entry in ProcessTree.current().descendants(of: getpid()) where entry.group != child || status != nil {
@@ -79,10 +78,10 @@ extension Guardian {
         }
     }
 
-    /// Kills all processes, because zklock is gone and nobody keeps the lock alive.
+    /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
     mutating func abandoned() -> Never {
         guard child != nil else { exit(0) }
-        let end = BootTime.now + Self.patience
+        let end = BootTime.now + Self.killTimeout
         while BootTime.now < end {
             killAll()
             reapAll()
@@ -106,15 +105,15 @@ extension Guardian {
         }
     }
 
-    private mutating func finishIfAllGone() {
+    private mutating func finishIfAllExited() {
         reapAll()
         if !hasDescendants() { finish(status ?? 0, left: 0) }
     }
 
-    /// Returns whether any process of the command is left. A process that loses its parent becomes a child of this
-    /// one, so without children there are no descendants.
+    /// Returns whether any of the command's processes remain. Orphans are reparented to the guardian, so it has no
+    /// descendants if it has no children.
     mutating func hasDescendants() -> Bool {
-        // The witness is a child, too. It is dismissed when it is the last one.
+        // The signal monitor is also a child. Stop it once it is the only one left.
         if let witness = witness?.pid, status != nil,
             ProcessTree.current().descendants(of: getpid()).allSatisfy({ $0.pid == witness })
         {
@@ -124,7 +123,7 @@ extension Guardian {
         return waitid(P_ALL, 0, &information, WEXITED | WNOHANG | WNOWAIT) == 0 || errno != ECHILD
     }
 
-    private mutating func giveUp() {
+    private mutating func finishWithSurvivors() {
         finish(status ?? 0, left: ProcessTree.current().descendants(of: getpid()).count)
     }
 }

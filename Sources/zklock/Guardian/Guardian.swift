@@ -2,38 +2,38 @@ import Glibc
 import ProcessControl
 import ZooKeeper
 
-/// The process between zklock and the command. It starts the command, and makes sure that nothing the command has
-/// started outlives the lock.
+/// The supervisor process between zklock and the command. It starts the command and ensures that the command's
+/// processes do not keep running after the lock is lost.
 ///
 ///     zklock ── zk-guardian ── command ── …
 ///
-/// Why a separate process, and not the parent-death signal? That signal reaches only the command, not what the command
-/// has started. Programs with privileges drop it. And in a program with several threads it depends on the thread that
-/// has forked.
+/// A parent-death signal would not be enough. It reaches only the command and not its descendants, it is cleared for
+/// privileged programs, and in a multithreaded parent it is tied to the thread that forked.
 ///
-/// The guardian is the parent of everything that runs under the lock, including processes that have left the command's
-/// group or session (it is a *child subreaper*). It has a socket to zklock: however zklock dies, the socket closes, and
-/// the guardian kills all processes. If the guardian is killed, zklock inherits its children in the same way, and kills
-/// them.
+/// The guardian is a *child subreaper*, so every process started under the lock remains its descendant, even after
+/// leaving the command's process group or session. It is connected to zklock by a socket. If zklock dies for any
+/// reason, the socket closes and the guardian kills all processes. If the guardian is killed instead, zklock inherits
+/// its children in the same way and kills them.
 ///
-/// zklock also tells the guardian when the lease ends, several times per session timeout. The guardian acts by itself
-/// when that moment comes near, so a zklock that is stopped or starved does not keep the command running either.
+/// zklock also sends the lease deadline to the guardian several times per session timeout. The guardian stops the
+/// command on its own when that deadline approaches, so the command does not keep running if zklock is suspended or
+/// starved of CPU.
 ///
-/// This does not reach processes of another user (`sudo`), nor what another daemon starts on request (`at`,
-/// `systemd-run`, `docker`), since that is not a descendant. Nor does it help if somebody kills zklock and its guardian
-/// in the same instant.
+/// The guardian cannot kill processes of another user (`sudo`), or processes that a daemon starts on the command's
+/// behalf (`at`, `systemd-run`, `docker`), which are not descendants. It also offers no protection if zklock and the
+/// guardian are killed simultaneously.
 struct Guardian {
-    /// A name of its own, so that killing every process called zklock spares the guardians.
+    /// A distinct process name, so that killing all processes named zklock does not kill the guardians.
     private static let name = "zk-guardian"
 
     let socket: MessageSocket
     private let command: [[CChar]]
     private let terminal: ForegroundTerminal?
     private let originalMask: SignalMask
-    /// The order to start, until it is carried out. Messages that came after it are read first: a process that was
-    /// stopped reads old news before new.
+    /// The pending start request. All messages queued behind it are read before the command starts, because the request
+    /// may be out of date if the guardian was suspended.
     private var start: GuardianOrder.Start?
-    /// Signals for a command that is not started yet.
+    /// Signals to forward once the command has started.
     private var signals: [Int32] = []
     var child: pid_t?
     /// The command's status from `waitpid`, once it has ended.
@@ -41,54 +41,56 @@ struct Guardian {
     var stop = StopPlan()
     private(set) var stopSignal = SIGTERM
     private var waitsForAll = false
-    /// Whether the command has ended, and other processes are waited for.
-    private var isOutlived = false
+    /// Whether the command has exited and the guardian is waiting for its remaining processes.
+    private var isWaitingForDescendants = false
     /// Whether the lock was lost while the command ran.
     var isLost = false
-    /// Whether the command was asked to give up the leadership.
+    /// Whether the command was asked to step down as leader.
     private var isResigning = false
-    private var reserve: ProcessReserve
-    /// The witness in the command's process group, until it is reaped.
+    private var limitMonitor: ProcessReserve
+    /// The signal monitor in the command's process group, until it is reaped.
     var witness: TerminalWitness?
     private var hadTerminal = false
-    /// Whether the command had the terminal when it ended.
+    /// Whether the command owned the terminal when it exited.
     private var endedWithTerminal = false
 
     /// - Parameters:
-    ///   - job: The process group that the shell knows zklock by.
+    ///   - job: zklock's process group, which the shell tracks as the job.
     ///   - command: The program and its arguments, as bytes.
-    ///   - mask: The signals that the command should have blocked.
-    ///   - isQuiet: Whether to write no messages, whatever happens.
+    ///   - mask: The signal mask to give the command.
+    ///   - isQuiet: Whether to suppress all messages.
     init(socket: MessageSocket, job: pid_t, command: [[CChar]], mask: SignalMask, isQuiet: Bool) {
         self.socket = socket
         self.command = command
         terminal = ForegroundTerminal(job: job)
         originalMask = mask
-        reserve = ProcessReserve(isQuiet: isQuiet)
+        limitMonitor = ProcessReserve(isQuiet: isQuiet)
     }
 
-    /// Runs until the end. This blocks: the process has no other thread.
+    /// Runs the guardian's event loop until the process exits. The loop can block because the process has no other
+    /// threads.
     mutating func run() -> Never {
         ThisProcess.setName(Self.name)
         ThisProcess.setCommandLine(Self.name)
-        // Only zklock gives orders, so all signals are blocked. With SIGTTOU blocked, the guardian may hand over the
-        // terminal.
+        // Block all signals except SIGCHLD, because the guardian acts only on requests from zklock. Blocking SIGTTOU
+        // also allows it to change the terminal's foreground group.
         SignalMask.all.without(SIGCHLD).apply()
         SignalPipe.install(SIGCHLD)
         guard ThisProcess.becomeSubreaper() else { exit(125) }
         while true {
-            let isTold = wait()
+            let hasMessage = wait()
             _ = SignalPipe.read()
-            // This comes first: a command that has ended by itself did so before whatever zklock says now.
+            // Reap first, so that a command that has already exited by itself is not treated as stopped by a request
+            // that is read now.
             reap()
             if let status, !stop.hasBegun { ended(status) }
-            if isTold { listen() } else { beginIfTold() }
+            if hasMessage { receiveRequest() } else { startIfRequested() }
             stopWhenDue()
-            reserve.check()
+            limitMonitor.check()
         }
     }
 
-    /// Waits until something happens, or is due.
+    /// Blocks until a message or signal arrives, or the next deadline is reached.
     ///
     /// - Returns: Whether there is a message from zklock.
     private func wait() -> Bool {
@@ -96,27 +98,27 @@ struct Guardian {
             pollfd(fd: socket.descriptor, events: Int16(POLLIN), revents: 0),
             pollfd(fd: SignalPipe.reader, events: Int16(POLLIN), revents: 0),
         ]
-        let due = child == nil ? reserve.due : stop.nextDue
+        let due = child == nil ? limitMonitor.due : stop.nextDue
         let milliseconds = due.map { max(0, ($0 - BootTime.now + 999_999) / 1_000_000) } ?? (start == nil ? -1 : 0)
         while true {
             let count = poll(&descriptors, nfds_t(descriptors.count), Int32(clamping: milliseconds))
-            // An interruption does not mean that there is no message.
+            // Poll again before starting the command, because an interrupted poll may have missed a queued message.
             if count < 0, errno == EINTR, start != nil { continue }
             return count > 0 && descriptors[0].revents != 0
         }
     }
 
-    private mutating func listen() {
+    private mutating func receiveRequest() {
         guard let text = socket.receive() else { abandoned() }
-        if let order = GuardianOrder(text: text) { carryOut(order) }
+        if let request = GuardianOrder(text: text) { handle(request) }
     }
 
-    private mutating func carryOut(_ order: GuardianOrder) {
-        switch order {
-        case .ready: reserve.isEnough()
+    private mutating func handle(_ request: GuardianOrder) {
+        switch request {
+        case .ready: limitMonitor.isEnough()
         case .start(let start):
             guard child == nil else { return }
-            reserve.isEnough()
+            limitMonitor.isEnough()
             stop = StopPlan(deadline: start.deadline, killAfter: start.killAfter, margin: start.margin)
             self.start = start
         case .extend(let deadline):
@@ -126,10 +128,10 @@ struct Guardian {
                 signals.append(number)
             } else if let child, status == nil {
                 kill(-child, number)
-            } else if child != nil, isOutlived, number != SIGTSTP {
+            } else if child != nil, isWaitingForDescendants, number != SIGTSTP {
                 ProcessTree.signalDescendants(number)
-                // Processes that a shell has put into the background ignore this signal. But a person who types Ctrl-C
-                // means all of them.
+                // Processes that a shell started in the background ignore SIGINT, but a user who presses Ctrl-C wants
+                // to stop them too.
                 guard number == SIGINT, !stop.hasBegun else { return }
                 (status, endedWithTerminal) = (number, false)
                 ended(number)
@@ -139,27 +141,28 @@ struct Guardian {
             if hadTerminal, let terminal, terminal.isWithJob { terminal.give(to: child) }
             kill(-child, SIGCONT)
         case .stop:
-            // If the command has just ended by itself, there is nothing left to stop.
-            if start != nil { refuse() } else if child != nil { beginStop(overdue: false) }
+            // If the command has just exited by itself, there is nothing left to stop.
+            if start != nil { cancelStart() } else if child != nil { beginStop(overdue: false) }
         case .resign:
             guard start != nil || child != nil else { return }
             isResigning = true
             tell(.resigning)
-            carryOut(.signal(start?.stopSignal ?? stopSignal))
+            handle(.signal(start?.stopSignal ?? stopSignal))
         }
     }
 
-    private mutating func beginIfTold() {
+    private mutating func startIfRequested() {
         guard let start else { return }
-        // A command that would have to end at once is not started: it might be through before it is killed.
-        guard BootTime.now < stop.stopDue else { return refuse() }
+        // Do not start a command that would have to be stopped immediately, because it might complete its work before
+        // it is killed.
+        guard BootTime.now < stop.stopDue else { return cancelStart() }
         self.start = nil
         begin(start)
         if let child { for number in signals { kill(-child, number) } }
         signals = []
     }
 
-    private mutating func refuse() {
+    private mutating func cancelStart() {
         (start, signals, stop, isResigning) = (nil, [], StopPlan(), false)
         tell(.refused)
     }
@@ -167,7 +170,7 @@ struct Guardian {
     private mutating func begin(_ start: GuardianOrder.Start) {
         (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
         setenv("ZKLOCK_PATH", start.path, 1)
-        // `NestedLock.all` is evaluated here, while the variables are still those of the zklock around.
+        // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
         setenv(NestedLock.variable, NestedLock.nodes(and: start.node), 1)
         setenv("ZKLOCK_NODE", start.node, 1)
         setenv("ZKLOCK_TOKEN", start.token, 1)
@@ -181,7 +184,7 @@ struct Guardian {
             child = pid
             tell(.started(pid: pid))
         case .failure(let error):
-            // The terminal may have been given to the child before that failed.
+            // The child may have become the foreground group before the launch failed.
             if let terminal, foreground != nil { terminal.give(to: terminal.job) }
             witness?.dismiss()
             tell(.failed(error.code))
@@ -195,7 +198,7 @@ struct Guardian {
 
     // MARK: Children
 
-    /// Collects the processes that have ended: the command, and those that have become children of this process.
+    /// Reaps exited children, which include the command and any orphans reparented to the guardian.
     private mutating func reap() {
         while child != nil {
             var status: Int32 = 0
@@ -211,12 +214,13 @@ struct Guardian {
         guard let child, !stop.hasBegun else { return }
         let isForeground = terminal?.group == child
         if let terminal, !isForeground, terminal.isWithJob, signal == SIGTTIN || signal == SIGTTOU {
-            // The command was not given the terminal, since other processes of the job may use it. But it needs it.
+            // The command started without the terminal because other processes in the job might use it. It has now
+            // tried to access the terminal, so put it in the foreground.
             terminal.give(to: child)
             kill(-child, SIGCONT)
             return
         }
-        // Somebody else has suspended the command, and resumes it with a SIGCONT. It holds the lock until then.
+        // Another process stopped the command and is responsible for sending SIGCONT. The lock stays held meanwhile.
         if signal == SIGSTOP, !isForeground { return }
         guard terminal != nil else { return }
         hadTerminal = isForeground
@@ -224,32 +228,32 @@ struct Guardian {
         tell(.suspended(signal))
     }
 
-    /// Deals with the processes that the command has left behind. A command that ended by itself left them on purpose,
-    /// so they are waited for only on demand. The processes of a command that was killed, or has resigned, are ended:
-    /// otherwise they would go on working after the next holder has begun.
+    /// Handles any processes that remain after the command has exited. If the command exited by itself, they are
+    /// assumed to be intentional and are waited for only with `--wait-for-all`. If it was killed or has stepped down,
+    /// they are stopped, because they would otherwise keep working after the next holder has started.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
         if WaitStatus(status).endedBy != nil { return endAll() }
         guard waitsForAll else { return isResigning ? endAll() : finish(status, left: 0) }
-        // Each of these processes that ends leads here again.
-        guard !isOutlived else { return }
-        isOutlived = true
-        // What is typed from here on is meant for zklock.
+        // This method runs again each time one of the remaining processes exits.
+        guard !isWaitingForDescendants else { return }
+        isWaitingForDescendants = true
+        // From now on, keyboard signals should go to zklock.
         takeTerminalBack()
         tell(.outlived)
     }
 
-    /// Reports the end of the command. Another command may follow, under another lease.
+    /// Reports the command's exit and resets the state, so that the command can be started again under a new lease.
     mutating func finish(_ status: Int32, left: Int) {
         takeTerminalBack()
-        // Shells report a signal by such a number.
+        // A status above 128 is how shells report termination by a signal.
         if stop.hasBegun || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
         tell(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))
         child = nil
         self.status = nil
         stop = StopPlan()
         (isLost, isResigning) = (false, false)
-        (hadTerminal, endedWithTerminal, isOutlived) = (false, false, false)
+        (hadTerminal, endedWithTerminal, isWaitingForDescendants) = (false, false, false)
     }
 
     mutating func takeTerminalBack() {
@@ -259,7 +263,7 @@ struct Guardian {
     }
 }
 
-/// Reads a status from `waitpid`. The C macros for it are not available in Swift.
+/// Decodes a status from `waitpid`. The C macros for this are not available in Swift.
 struct WaitStatus {
     private let status: Int32
 

@@ -9,118 +9,120 @@ final class GuardianLink: Sendable {
     let pid: pid_t
     private let socket: MessageSocket
     private let state = Locked(State())
-    private let isGone = Promise<Void>()
+    private let exited = Promise<Void>()
 
-    /// How long the guardian may take to end when it is told to.
-    private static let patience = Duration.seconds(1)
+    /// How long the guardian has to exit after `shutDown()` before it is killed.
+    private static let exitTimeout = Duration.seconds(1)
 
     private struct State {
         var lease: Lease?
         var lastDeadline: Int64 = 0
     }
 
-    /// Creates the guardian as a copy of this process. It starts the command later.
+    /// Forks the guardian, which starts the command later on request.
     ///
-    /// A copy is there at once, while starting a program takes longer than taking a free lock. This has to happen
-    /// before anything creates threads.
+    /// A fork is almost instant, whereas executing a separate program would take longer than acquiring a free lock.
+    /// Call this before any other thread is created.
     ///
     /// - Parameters:
     ///   - command: The program and its arguments, as bytes.
-    ///   - mask: The signals that the command should have blocked.
-    ///   - isQuiet: Whether the guardian also keeps silent about why it ends zklock; see ``ProcessReserve``.
-    ///   - onReport: Called on a thread of its own; with `nil` when the guardian is gone.
-    /// - Throws: ``ZklockError`` if no processes or descriptors are left.
+    ///   - mask: The signal mask to give the command.
+    ///   - isQuiet: Whether the guardian omits its message when it terminates zklock; see ``ProcessLimitMonitor``.
+    ///   - onReport: Called on a dedicated thread for each report, and with `nil` when the guardian has exited.
+    /// - Throws: ``ZklockError`` if the process or file descriptor limit has been reached.
     init(
         command: [[CChar]], mask: SignalMask, isQuiet: Bool, onReport: @escaping @Sendable (GuardianReport?) -> Void
     ) throws(ZklockError) {
         func failure() -> ZklockError {
             ZklockError("cannot create a guardian process for the command: \(String(cString: strerror(errno)))")
         }
-        // If the guardian dies, its children come to this process.
-        guard ThisProcess.becomeSubreaper(), let (own, guardians) = MessageSocket.pair() else { throw failure() }
+        // Become a subreaper, so that this process inherits the guardian's children if the guardian dies.
+        guard ThisProcess.becomeSubreaper(), let (parentEnd, guardianEnd) = MessageSocket.pair() else {
+            throw failure()
+        }
         let job = getpgrp()
-        // Signals are blocked meanwhile: once the guardian has left the group, a Ctrl-C for the job is not meant for
-        // it.
+        // Block signals across the fork, so that the guardian does not act on a Ctrl-C sent to the job before it has
+        // left the job's process group.
         let before = SignalMask.current
         SignalMask.all.apply()
         ProcessReserve.letGuardianEndThis()
         let pid = ThisProcess.fork()
         if pid == 0 {
-            own.close()
+            parentEnd.close()
             setpgid(0, 0)
-            var guardian = Guardian(socket: guardians, job: job, command: command, mask: mask, isQuiet: isQuiet)
+            var guardian = Guardian(socket: guardianEnd, job: job, command: command, mask: mask, isQuiet: isQuiet)
             guardian.run()
         }
         before.apply()
-        guardians.close()
+        guardianEnd.close()
         guard pid > 0 else {
-            own.close()
+            parentEnd.close()
             throw failure()
         }
         self.pid = pid
-        socket = own
-        DetachedThread.start("zk-reports") { [isGone] in
-            while let text = own.receive() {
+        socket = parentEnd
+        DetachedThread.start("zk-reports") { [exited] in
+            while let text = parentEnd.receive() {
                 if let report = GuardianReport(text: text) { onReport(report) }
             }
             onReport(nil)
-            // The guardian has ended, or is about to.
+            // The socket has closed, so the guardian has exited or is about to.
             waitpid(pid, nil, 0)
-            isGone.resolve(())
+            exited.resolve(())
         }
     }
 
-    func send(_ order: GuardianOrder) {
-        socket.send(order.text)
+    func send(_ request: GuardianOrder) {
+        socket.send(request.text)
     }
 
-    /// Sends the order to start, and from then on tells the guardian how long the lease is valid.
+    /// Sends the start request, then keeps the guardian updated with the lease deadline.
     ///
-    /// - Parameter period: The time between these messages.
+    /// - Parameter period: The interval between deadline updates.
     func start(_ start: GuardianOrder.Start, with lease: Lease, every period: Duration) {
         state.withLock { state in
             state.lease = lease
             state.lastDeadline = start.deadline
         }
         send(.start(start))
-        extendLater(lease, period)
+        scheduleDeadlineUpdate(lease, period)
     }
 
-    /// Stops telling the guardian about the lease. There is nothing to guard at the moment.
+    /// Stops sending lease deadlines, because no command is running.
     func end() {
         state.withLock { $0.lease = nil }
     }
 
-    /// Tells the guardian to end, since there is nothing left for it to do.
+    /// Asks the guardian to exit.
     func dismiss() {
         socket.finish()
-        // A guardian that is stopped does not hear that.
-        TimerThread.shared.schedule(at: .now + Self.patience) { [pid, isGone] in
-            if isGone.current == nil { kill(pid, SIGKILL) }
+        // A suspended guardian would not notice the closed socket, so kill it after a timeout.
+        TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [pid, exited] in
+            if exited.current == nil { kill(pid, SIGKILL) }
         }
     }
 
-    /// Waits until the guardian has ended. Also collects other processes that have come to this one and ended, so that
-    /// the next parent does not have to.
+    /// Waits for the guardian to exit. Also reaps any inherited processes that have exited, so that they are not passed
+    /// on as zombies.
     func ended() async {
-        await isGone.value()
+        await exited.value()
         while waitpid(-1, nil, WNOHANG) > 0 {}
     }
 
-    /// This uses the timer thread, where nothing else can hold it up, unlike in Swift's pool.
-    private func extendLater(_ lease: Lease, _ period: Duration) {
+    /// Runs on the timer thread, because other work could delay it on Swift's cooperative thread pool.
+    private func scheduleDeadlineUpdate(_ lease: Lease, _ period: Duration) {
         TimerThread.shared.schedule(at: .now + period) { [self] in
             let deadline = state.withLock { state -> Int64? in
                 guard state.lease === lease else { return nil }
                 let deadline = BootTime.nanoseconds(lease.validUntil)
-                // Two readings of the clock differ a little even if the lease has not changed.
+                // Ignore small differences. The clock conversion varies slightly even when the lease has not changed.
                 guard abs(deadline - state.lastDeadline) > 100_000 else { return 0 }
                 state.lastDeadline = deadline
                 return deadline
             }
             guard let deadline else { return }
             if deadline != 0 { send(.extend(deadline)) }
-            extendLater(lease, period)
+            scheduleDeadlineUpdate(lease, period)
         }
     }
 }

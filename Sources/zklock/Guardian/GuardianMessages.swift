@@ -1,10 +1,11 @@
 import Glibc
 
-/// An order from zklock to its guardian. Each order is one message, as text: both ends are the same build.
+/// A request from zklock to its guardian. Each request is one text message. The format is unversioned because both ends
+/// run the same binary.
 enum GuardianOrder: Hashable, Sendable {
-    /// zklock has a connection, and with it all threads that it needs.
+    /// zklock has connected, so it has created all the threads that it needs.
     case ready
-    /// The lock was obtained: start the command.
+    /// The lock was acquired, so start the command.
     case start(Start)
     /// The lease is valid until this instant; see ``BootTime``.
     case extend(Int64)
@@ -12,35 +13,36 @@ enum GuardianOrder: Hashable, Sendable {
     case signal(Int32)
     /// Resume the command after a suspension.
     case resume
-    /// The lock is lost: end all processes.
+    /// The lock was lost, so stop all processes.
     case stop
-    /// Somebody wants the leadership: ask the command to end, and when it has, end what it leaves behind.
+    /// The leadership was revoked. Send the stop signal to the command and, once it has exited, stop its remaining
+    /// processes.
     case resign
 
     struct Start: Hashable, Sendable {
         var path: String
         var node: String
         var token: String
-        /// The end of the lease.
+        /// When the lease expires.
         var deadline: Int64
-        /// The time between the request to end and the kill.
+        /// The time between the stop signal and SIGKILL.
         var killAfter: Int64
-        /// How long before the end of the lease all processes have to be dead.
+        /// How long before the lease expires all processes must have exited.
         var margin: Int64
-        /// Whether the command gets the terminal, since a person uses it there.
+        /// Whether the command starts as the terminal's foreground group, because it is being run interactively.
         var takesTerminal: Bool
-        /// The signal that asks the command to end.
+        /// The signal that asks the command to exit.
         var stopSignal = SIGTERM
-        /// Whether the lock is held until everything that the command has started has ended.
+        /// Whether to hold the lock until all processes started by the command have exited.
         var waitsForAll = false
-        /// Whether zklock needs ``GuardianReport/typed(_:)``.
+        /// Whether zklock needs ``GuardianReport/terminalSignal(_:)`` reports.
         var reportsTypedSignals = false
     }
 
     var text: String {
         switch self {
         case .start(let start):
-            // None of these fields can have a line break: paths in ZooKeeper have no control characters.
+            // No field can contain a line break, because ZooKeeper paths cannot contain control characters.
             [
                 "start", start.path, start.node, start.token, "\(start.deadline)", "\(start.killAfter)",
                 "\(start.margin)", "\(start.takesTerminal)", "\(start.stopSignal)", "\(start.waitsForAll)",
@@ -90,24 +92,24 @@ enum GuardianReport: Hashable, Sendable {
     case refused
     /// The command could not be started, with this `errno`.
     case failed(Int32)
-    /// The command was suspended by this signal, and waits for ``GuardianOrder/resume``.
+    /// The command was suspended by this signal and is waiting for ``GuardianRequest/resume``.
     case suspended(Int32)
-    /// The terminal has sent this signal to the command, because the user typed its key; see ``TerminalWitness``.
+    /// The user pressed a key that made the terminal send this signal to the command; see ``TerminalSignalMonitor``.
     case typed(Int32)
-    /// All processes were asked to end. If `overdue` is set, the reason is that the lease was running out, and not an
-    /// order.
+    /// All processes were sent the stop signal. `overdue` is set if the cause was the approaching lease deadline
+    /// instead of a request from zklock.
     case stopping(overdue: Bool)
-    /// The order to resign came before the command had ended by itself.
+    /// The resign request arrived before the command had exited by itself.
     case resigning
-    /// The command has ended by itself, and the guardian waits for the processes that it has started.
+    /// The command has exited by itself, and the guardian is waiting for the processes that it started.
     case outlived
     /// The remaining processes are being killed.
     case killing
-    /// The command has ended. This is the last report about it.
+    /// The command has exited. This is the last report for that command.
     ///
-    /// `status` is that of `waitpid`. `stopped` tells whether the command was made to end because the lock was lost,
-    /// and `left` how many processes could not be killed. `hadTerminal` tells whether the command had the terminal, and
-    /// all that was typed there, to itself.
+    /// `status` is the raw status from `waitpid`. `stopped` is set if the command was stopped because the lock was
+    /// lost. `left` is the number of processes that could not be killed. `hadTerminal` is set if the command was the
+    /// terminal's foreground group, and so was the only recipient of keyboard signals.
     case ended(status: Int32, stopped: Bool, left: Int, hadTerminal: Bool = false)
 
     var text: String {

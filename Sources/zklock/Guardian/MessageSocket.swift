@@ -1,8 +1,8 @@
 import Glibc
 import ZooKeeper
 
-/// One end of a pair of sockets that keeps messages apart. It also reports when the other end is gone, however that
-/// happened.
+/// One end of a socket pair that preserves message boundaries. It also detects when the other end is closed, for
+/// whatever reason.
 struct MessageSocket: Sendable {
     let descriptor: Int32
 
@@ -13,9 +13,9 @@ struct MessageSocket: Sendable {
         return (MessageSocket(descriptor: descriptors[0]), MessageSocket(descriptor: descriptors[1]))
     }
 
-    /// Sends a message without waiting.
+    /// Sends a message without blocking.
     ///
-    /// - Returns: Whether the message is on its way.
+    /// - Returns: Whether the message was queued for delivery.
     @discardableResult
     func send(_ text: String) -> Bool {
         var text = text
@@ -31,9 +31,9 @@ struct MessageSocket: Sendable {
 
     /// Waits for a message.
     ///
-    /// - Returns: The message; `nil` if the other end is gone.
+    /// - Returns: The message, or `nil` if the other end is closed.
     func receive() -> String? {
-        // A path in ZooKeeper has at most 4096 bytes, and a message has two of them.
+        // A ZooKeeper path is at most 4096 bytes long, and the largest message contains two paths.
         var buffer = [UInt8](repeating: 0, count: 32_768)
         while true {
             let count = recv(descriptor, &buffer, buffer.count, 0)
@@ -42,7 +42,7 @@ struct MessageSocket: Sendable {
         }
     }
 
-    /// Tells the other end that no more messages will come. Messages from there still arrive.
+    /// Shuts down the sending direction. Messages from the other end can still be received.
     func finish() {
         shutdown(descriptor, Int32(SHUT_WR))
     }

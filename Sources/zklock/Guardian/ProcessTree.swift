@@ -1,15 +1,16 @@
 import Glibc
 
-/// The processes of this machine, as listed in `/proc`, arranged by their parents.
+/// The processes on this machine, read from `/proc` and indexed by parent.
 struct ProcessTree {
     struct Entry: Hashable {
         var pid: pid_t
         var parent: pid_t
         var group: pid_t
-        /// Whether the process has ended, and waits for its parent to notice.
+        /// Whether the process has exited but has not been reaped yet.
         var isZombie: Bool
 
-        /// Reads a line of `/proc/<pid>/stat`: `12 (name) S 1 12 …`. The name may contain anything, even parentheses.
+        /// Parses a `/proc/<pid>/stat` line such as `12 (name) S 1 12 …`. The name may contain any character, including
+        /// parentheses.
         init?(stat line: String) {
             guard let open = line.firstIndex(of: "("), let end = line.lastIndex(of: ")"),
                 let pid = pid_t(line[..<open].trimmingSuffix(" "))
@@ -50,11 +51,11 @@ struct ProcessTree {
         return ProcessTree(entries)
     }
 
-    /// Returns all processes beneath `root` that have not ended, parents first.
+    /// Returns all live descendants of `root`, parents first.
     func descendants(of root: pid_t) -> [Entry] {
         var found: [Entry] = []
         var pending = children[root] ?? []
-        // The table is not a snapshot, so a process may be listed twice. None is visited twice.
+        // Reading `/proc` is not atomic, so a process may be listed twice. Visit each one only once.
         var seen: Set<pid_t> = [root]
         while !pending.isEmpty {
             let entry = pending.removeFirst()
@@ -65,9 +66,9 @@ struct ProcessTree {
         return found
     }
 
-    /// Sends `signal` to all processes beneath this one, except `spared`.
+    /// Sends `signal` to all descendants of this process except `spared`.
     ///
-    /// - Returns: The number of those processes.
+    /// - Returns: The number of processes signalled.
     @discardableResult
     static func signalDescendants(_ signal: Int32, sparing spared: pid_t? = nil) -> Int {
         let descendants = current().descendants(of: getpid()).filter { $0.pid != spared }

@@ -1,7 +1,7 @@
 import Glibc
 
-/// The reason why a program cannot be run, and the remedy. An `errno` alone misleads: a script that exists fails with
-/// "No such file or directory" if its interpreter is missing.
+/// Explains why a program cannot be run and how to fix it. The `errno` alone can be misleading: an existing script
+/// fails with "No such file or directory" if its interpreter is missing.
 struct ProgramFault: Hashable, Sendable {
     /// The `errno`, which determines the exit status.
     let code: Int32
@@ -9,14 +9,14 @@ struct ProgramFault: Hashable, Sendable {
 
     private init(_ code: Int32, _ reason: String) { (self.code, self.reason) = (code, reason) }
 
-    /// Creates a fault with the system's text for `code`, followed by `detail`.
+    /// Creates a failure whose reason is the system's message for `code`, followed by `detail`.
     private init(_ code: Int32, detail: String?) {
         self.init(code, String(cString: strerror(code)) + (detail.map { " (\($0))" } ?? ""))
     }
 
     /// Checks a program without starting it.
     ///
-    /// - Returns: `nil` if no fault is apparent. The start may still fail.
+    /// - Returns: `nil` if no problem was found. The launch may still fail.
     static func find(in name: [CChar]) -> ProgramFault? {
         if case .failure(let error) = ProgramFile.find(name) {
             return ProgramFault(error.code, detail: detail(ofUnusable: name))
@@ -31,7 +31,7 @@ struct ProgramFault: Hashable, Sendable {
         return first
     }
 
-    /// Explains why the start of a program failed with `code`.
+    /// Explains why launching a program failed with `code`.
     static func explain(_ code: Int32, of name: [CChar]) -> ProgramFault {
         if let fault = find(in: name), fault.code == code { return fault }
         let detail: String? =
@@ -69,7 +69,8 @@ struct ProgramFault: Hashable, Sendable {
     /// Interpreters that reject an option with a trailing carriage return. Others, such as Perl, accept it.
     private static let strictInterpreters = ["sh", "ash", "bash", "dash", "ksh", "zsh", "python", "python3"]
 
-    /// - Parameter depth: How many scripts led to this one. Linux lets an interpreter be a script, four levels deep.
+    /// - Parameter depth: The number of scripts that led to this one. Linux allows an interpreter to be a script
+    ///   itself, up to four levels deep.
     private static func fault(ofScript path: [CChar], depth: Int = 0) -> ProgramFault? {
         let header = ProgramFile.header(of: path)
         // A script with a UTF-8 byte order mark is not rejected, since /bin/sh still runs it.
@@ -87,7 +88,7 @@ struct ProgramFault: Hashable, Sendable {
 
         let name = text(interpreter).split(separator: "/").last.map(String.init) ?? ""
         if strictInterpreters.contains(name), line.last == carriageReturn { return lineEndings(ENOEXEC) }
-        // With an option or an assignment, `env` has rules of its own.
+        // Skip `env` with an option or a variable assignment, because it then follows its own lookup rules.
         if name == "env", words.count == 2, !text(words[1]).hasPrefix("-"), !text(words[1]).contains("="),
             case .failure(let error) = ProgramFile.find(words[1])
         {

@@ -1,16 +1,16 @@
 import Glibc
 
-/// The file that the name of a program stands for, by the rules of `execvp`.
+/// Resolves a program name to a file, following the rules of `execvp`.
 enum ProgramFile {
-    /// Finds the file. It may still fail to start; see ``ProgramFault``.
+    /// Finds the executable file for `name`. Launching it may still fail; see ``LaunchFailure``.
     ///
-    /// - Returns: The path, or the `errno` with which a start would fail.
+    /// - Returns: The path, or the `errno` that a launch would fail with.
     static func find(_ name: [CChar]) -> Result<[CChar], ChildProcess.SpawnError> {
         let paths = candidates(for: name)
         var worst = ENOENT
         for path in paths {
             guard let code = error(executing: path) else { return .success(path) }
-            // `execvp` continues its search, and in the end reports a denial rather than a missing file.
+            // `execvp` keeps searching, and finally reports EACCES in preference to ENOENT.
             if code == EACCES || name.contains(slash) { worst = code }
         }
         return .failure(.init(code: worst))
@@ -39,7 +39,7 @@ enum ProgramFile {
     /// The number of bytes that Linux reads to determine the format of a program.
     static let headerLength = 256
 
-    /// Returns the first bytes of a file; none if it cannot be read.
+    /// Returns the first bytes of a file, or an empty array if it cannot be read.
     static func header(of path: [CChar]) -> [UInt8] {
         let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard file >= 0 else { return [] }

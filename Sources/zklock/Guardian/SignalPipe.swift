@@ -1,13 +1,14 @@
 import Glibc
 import ZooKeeper
 
-/// Passes signals on from their handler, where hardly anything is allowed, to a reader of a descriptor.
+/// Delivers signals through a pipe, so that they can be processed outside the signal handler, where very few calls are
+/// safe.
 enum SignalPipe {
     /// The descriptor to read from. Each byte is the number of a signal.
     static var reader: Int32 { ends.reader }
 
-    /// Catches these signals from now on, except those that are ignored. Whoever started this program wants them
-    /// ignored (`nohup`), and then the programs that it starts ignore them as well.
+    /// Installs handlers for the given signals, except for those that are currently ignored. The parent process (such
+    /// as `nohup`) ignored them on purpose, and child processes should inherit that.
     static func catchSignals(_ numbers: [Int32]) {
         _ = ends
         for number in numbers where !isIgnored(number) { install(number) }
@@ -19,9 +20,9 @@ enum SignalPipe {
         return unsafeBitCast(current.__sigaction_handler.sa_handler, to: Int.self) == 1
     }
 
-    /// Calls `handler` with each caught signal, on a thread of its own.
+    /// Calls `handler` on a dedicated thread for each caught signal.
     static func forward(to handler: @escaping @Sendable (Int32) -> Void) {
-        // The threads of Swift's pool may not take signals. This one does.
+        // Threads in Swift's cooperative pool may have signals blocked, so unblock them on this thread.
         DetachedThread.start("zk-signals") {
             SignalMask.none.apply()
             while true {
@@ -37,9 +38,9 @@ enum SignalPipe {
         signal(number, SIG_DFL)
     }
 
-    /// Makes sure that writing a message neither suspends this program while the command has the terminal
-    /// (`stty tostop`), nor ends it if nobody reads the message. Call this only after the guardian was started, since
-    /// the command must not inherit it.
+    /// Ignores SIGTTOU and SIGPIPE. Writing a message then cannot suspend zklock while the command owns the terminal
+    /// (`stty tostop`), or terminate it if the reader has closed the pipe. Call this only after forking the guardian,
+    /// because the command must not inherit these settings.
     static func ignoreTroubleWithMessages() {
         signal(SIGTTOU, SIG_IGN)
         signal(SIGPIPE, SIG_IGN)
@@ -57,7 +58,7 @@ enum SignalPipe {
         sigaction(number, &action, nil)
     }
 
-    /// Returns the signals that have arrived, without waiting for any.
+    /// Returns the signals that have arrived, without blocking.
     static func read() -> [Int32] {
         var buffer = [UInt8](repeating: 0, count: 64)
         let count = Glibc.read(ends.reader, &buffer, buffer.count)
@@ -65,19 +66,19 @@ enum SignalPipe {
     }
 }
 
-/// The pipe that the handler writes to. It is global, since a handler cannot capture anything.
+/// The pipe that the signal handler writes to. It is global because a C signal handler cannot capture context.
 private let ends: (reader: Int32, writer: Int32) = {
     var descriptors: [Int32] = [-1, -1]
     pipe(&descriptors)
     for descriptor in descriptors {
         _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        // A handler that had to wait would hold up whatever it interrupted.
+        // The handler must not block, because that would stall the thread that it interrupted.
         _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
     }
     return (descriptors[0], descriptors[1])
 }()
 
-/// The signals that a thread does not take.
+/// The set of signals that a thread blocks.
 struct SignalMask: Sendable {
     private let set: sigset_t
 

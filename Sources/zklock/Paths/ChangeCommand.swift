@@ -6,15 +6,15 @@ import ZooKeeperLocks
 struct ChangeCommand: AsyncParsableCommand, CleansUp {
     static let configuration = CommandConfiguration(
         commandName: "change",
-        abstract: "Change the number of permits or stripes of a path.",
+        abstract: "Change the permit count of a semaphore or the stripe count of a striped lock.",
         discussion: """
-            All programs that use the path have to name the same number. While programs of two versions run, the new \
-            ones name both numbers (zklock run --permits 7 --replacing 3), and the former one applies. When the last \
-            of the old programs is gone, this command makes the new number apply. It waits like a contender that wants \
-            all permits, or all stripes.
+            All clients of a path must use the same count. During a rolling upgrade, new clients specify both counts \
+            (zklock run --permits 7 --replacing 3), and the previous count stays in effect. Once the last old client \
+            has exited, run this command to switch to the new count. It waits in the queue like a contender that \
+            requests all permits or all stripes.
 
-            The exit status is 124 if its turn has not come in time. Nothing has changed then. The timeout includes \
-            the search for a server, which gets at least 2s and at most 10s. If none answers, the status is 125.
+            If the wait times out, nothing is changed and the exit status is 124. The timeout includes connecting to a \
+            server, which is allowed at least 2s and at most 10s. If no server responds, the exit status is 125.
 
             Examples:
               zklock change --permits 7 /locks/encoders
@@ -26,11 +26,11 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
     @Option(help: .init("The new number of permits.", valueName: "number"))
     var permits: Int?
 
-    @Option(help: .init("The new number of stripes, over which keys are spread.", valueName: "number"))
+    @Option(help: .init("The new number of stripes that keys are distributed over.", valueName: "number"))
     var stripes: Int?
 
     @Option(
-        help: .init("Give up after this time, and exit with 124.", valueName: "duration"),
+        help: .init("Stop waiting after this time and exit with 124.", valueName: "duration"),
         transform: Duration.init(argument:))
     var timeout: Duration?
 
@@ -39,20 +39,22 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
 
     mutating func validate() throws {
         guard (permits == nil) != (stripes == nil) else {
-            throw ValidationError("name either --permits or --stripes")
+            throw ValidationError("specify exactly one of --permits and --stripes")
         }
     }
 
     func run() async throws {
         let begin = ContinuousClock.now
         var configuration = try connection.configuration()
-        // Servers that are well must not seem dead because of a very short timeout.
-        let least = Duration.seconds(2)
-        if let timeout { configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, least)) }
+        // Enforce a minimum, so that a very short timeout does not make healthy servers look unreachable.
+        let minimumTimeout = Duration.seconds(2)
+        if let timeout {
+            configuration.connectTimeout = min(configuration.connectTimeout, max(timeout, minimumTimeout))
+        }
         let client = try await ZooKeeperClient.connect(configuration)
-        // A change waits for every holder, unless the number is right already.
-        let mayNotWait = timeout == nil ? await NestedLock.isAround(on: path, client) : false
-        let timeout = mayNotWait ? .zero : timeout.map { max(min($0, least), begin + $0 - .now) }
+        // A change waits for all holders unless the count already matches, so inside the lock it must not wait.
+        let mustNotWait = timeout == nil ? await NestedLock.isAround(on: path, client) : false
+        let timeout = mustNotWait ? .zero : timeout.map { max(min($0, minimumTimeout), begin + $0 - .now) }
         do throws(LockError) {
             if let permits {
                 try await client.changePermits(of: path.string, to: permits, timeout: timeout)
@@ -62,9 +64,11 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         } catch {
             await client.close()
             guard case .timedOut = error else { throw error }
-            if mayNotWait {
+            if mustNotWait {
                 throw LockError.wouldDeadlock(
-                    path, "the change runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside")
+                    path,
+                    "this command is running under the same lock (see ZKLOCK_NODES) and would wait for itself: "
+                        + "run it outside the lock")
             }
             Zklock.complain("\(error)")
             throw ExitCode(ExitStatus.notObtained.rawValue)

@@ -5,10 +5,10 @@ import ZooKeeper
 struct CreateRootCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create-root",
-        abstract: "Create the znode that clients use as their root, if it is missing.",
+        abstract: "Create the chroot znode if it does not exist.",
         discussion: """
-            The root is the path after the hosts in --servers. It is created as a persistent znode, together with \
-            missing parents, so it stays even when it has no locks left.
+            The chroot is the path after the hosts in --servers. It is created as a persistent znode, along with any \
+            missing parents, so it remains even when it contains no locks.
 
             Examples:
               zklock create-root --servers zk1:2181,zk2:2181,zk3:2181/shop
@@ -19,7 +19,7 @@ struct CreateRootCommand: AsyncParsableCommand {
     func run() async throws {
         let servers = connection.checkedServers
         guard let slash = servers.firstIndex(of: "/"), servers[slash...] != "/" else {
-            throw ValidationError("'\(servers)' names no root: write host:port/root")
+            throw ValidationError("'\(servers)' has no chroot: use the form host:port/chroot")
         }
         try await ZooKeeperClient.createRoot(try connection.configuration())
         Zklock.show("\(servers[slash...]) exists\n")

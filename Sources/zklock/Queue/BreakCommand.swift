@@ -7,11 +7,11 @@ import ZooKeeperLocks
 struct BreakCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "break",
-        abstract: "Take the lock, or a place in its queue, away from one contender.",
+        abstract: "Forcibly remove a holder or a waiter from a lock's queue.",
         discussion: """
-            `zklock ls` shows the token of each contender. Since the contender is named by its token, the lock is not \
-            taken away from another one that has come to hold it in the meantime. A `zklock run` that loses its lock \
-            in this way ends its command; other programs notice when they check.
+            Identify the contender by its token, which `zklock ls` shows. This ensures that you never break the lock \
+            of another client that has acquired it in the meantime. A `zklock run` whose lock is broken stops its \
+            command. Other applications notice when they check the lock.
 
             Examples:
               zklock break /locks/deploy --token 4294967312
@@ -21,22 +21,23 @@ struct BreakCommand: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     @Option(
-        help: .init("The token of the contender.", valueName: "number"),
+        help: .init("The token of the contender to remove.", valueName: "number"),
         transform: FencingToken.init(argument:))
     var token: FencingToken
 
     @Option(
-        help: .init("How long to wait for the contender to go by itself.", valueName: "duration"),
+        help: .init("How long to wait for the contender to leave before removing it.", valueName: "duration"),
         transform: Duration.init(argument:))
     var grace = Duration.zero
 
-    @Argument(help: "The lock.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     func validate() throws {
         guard token.rawValue != 0 else {
             throw ValidationError(
-                "0 stands for any contender that you may not read: authenticate as its user (ZKLOCK_AUTH, --auth-file)")
+                "token 0 is a placeholder for any contender that you have no permission to read: "
+                    + "authenticate as that contender's user (ZKLOCK_AUTH, --auth-file)")
         }
     }
 
@@ -50,8 +51,8 @@ struct BreakCommand: AsyncParsableCommand {
     private func `break`(_ client: ZooKeeperClient) async throws -> String {
         let lock = try DistributedLock(path, client: client)
         guard let entry = try await lock.break(token: token, after: grace) else {
-            return "the contender with token \(token) has gone by itself"
+            return "the contender with token \(token) left the queue by itself"
         }
-        return "\(entry.node) was deleted: \(QueueText.who(entry)) has lost \(path)"
+        return "deleted \(entry.node): \(QueueText.who(entry)) has lost \(path)"
     }
 }

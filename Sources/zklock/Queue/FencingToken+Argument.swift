@@ -2,10 +2,11 @@ import ArgumentParser
 import ZooKeeperLocks
 
 extension FencingToken {
-    /// Reads a token as programs print it. It may have a turn, which makes no difference for the place in the queue.
+    /// Parses a token in its printed form. The token may include a turn number, which does not affect the queue
+    /// position that it identifies.
     init(argument: String) throws {
         guard let token = FencingToken(argument) else {
-            throw ValidationError("'\(argument)' is not a token: write the number that `zklock ls` shows")
+            throw ValidationError("'\(argument)' is not a valid token: use the number that `zklock ls` shows")
         }
         self = token
     }

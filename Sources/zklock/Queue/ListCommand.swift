@@ -7,11 +7,10 @@ import ZooKeeperLocks
 struct ListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls",
-        abstract: "Show who holds a lock and who waits for it, or all locks beneath a path.",
+        abstract: "List a lock's holders and waiters, or all held locks under a path.",
         discussion: """
-            If somebody queues at the path itself, its queue is shown in order. Otherwise this lists all locks beneath \
-            the path that are held. For that it reads every znode there, so name the path that your locks have in \
-            common.
+            If the path itself has contenders, shows its queue in order. Otherwise, lists all held locks under the \
+            path. This reads every znode in the subtree, so pass the closest common parent of your locks.
 
             Paths that you have no permission to read are reported on standard error. If there are such paths and no \
             held lock was found elsewhere, the exit status is 125.
@@ -24,10 +23,10 @@ struct ListCommand: AsyncParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
 
-    @Flag(help: "Write one JSON object per line for each contender, or for each lock.")
+    @Flag(help: "Print one line of JSON for each contender, or for each lock.")
     var json = false
 
-    @Argument(help: "A lock, or a path with locks beneath it (default: /).", transform: ConnectionOptions.path)
+    @Argument(help: "A lock path, or a path to search for locks (default: /).", transform: ConnectionOptions.path)
     var path: NodePath = .root
 
     func run() async throws {
@@ -37,15 +36,18 @@ struct ListCommand: AsyncParsableCommand {
             guard queue.entries.isEmpty else { return (queue, LockSearchResult()) }
             defer { progress.clear() }
             let search = try await client.searchLocks(beneath: path) { [path] count in
-                progress.tell("\(path): \(count) znodes looked at")
+                progress.tell("\(path): \(count) znodes scanned")
             }
             return (queue, search)
         }
         if search.locks.isEmpty, !search.denied.isEmpty {
-            throw ZklockError("cannot determine whether a lock is held beneath \(path): \(Self.denial(search.denied))")
+            throw ZklockError(
+                "cannot determine whether a lock is held under \(path): \(Self.permissionMessage(search.denied))")
         }
         show(queue, search.locks)
-        if !search.denied.isEmpty { Zklock.complain("the list may be incomplete: \(Self.denial(search.denied))") }
+        if !search.denied.isEmpty {
+            Zklock.complain("the list may be incomplete: \(Self.permissionMessage(search.denied))")
+        }
     }
 
     private func show(_ queue: QueueSnapshot, _ locks: [LockSummary]) {
@@ -54,18 +56,18 @@ struct ListCommand: AsyncParsableCommand {
             let lines = queue.entries.isEmpty ? locks.map(QueueText.line) : QueueText.lines(queue)
             for line in lines { guard Zklock.show(line.text + "\n") else { return } }
         } else if queue.entries.isEmpty {
-            if locks.isEmpty { return Zklock.complain("nobody holds a lock at or beneath \(path)") }
+            if locks.isEmpty { return Zklock.complain("no locks are held at or under \(path)") }
             Zklock.show(QueueText.table(locks, now: now))
         } else {
             Zklock.show(QueueText.table(queue, now: now))
         }
     }
 
-    /// Names the first few of the paths that could not be listed, and the remedy.
-    private static func denial(_ paths: [NodePath]) -> String {
-        let named = paths.prefix(5)
-        let rest = paths.count > named.count ? " and \(paths.count - named.count) more" : ""
-        return "no permission to read \(named.map(\.string).joined(separator: ", "))\(rest); "
+    /// Returns a message that lists the first few unreadable paths and explains how to get access.
+    private static func permissionMessage(_ paths: [NodePath]) -> String {
+        let shown = paths.prefix(5)
+        let rest = paths.count > shown.count ? " and \(paths.count - shown.count) more" : ""
+        return "no permission to read \(shown.map(\.string).joined(separator: ", "))\(rest); "
             + "authenticate as a user with read permission (ZKLOCK_AUTH, --auth-file), or list another path"
     }
 }

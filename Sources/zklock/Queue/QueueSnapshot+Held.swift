@@ -1,8 +1,9 @@
 import ZooKeeperLocks
 
 extension QueueSnapshot {
-    /// Whether a new contender would have to wait: for a lock while anybody holds it, as a reader while a writer holds
-    /// it or waits, and for a semaphore while no permit is left, or others wait.
+    /// Returns whether a new contender would have to wait. An exclusive contender waits if there is any holder. A
+    /// reader waits if a writer holds the lock or is queued. On a semaphore, a contender waits if no permit is free or
+    /// others are already waiting.
     func isHeld(forReaders: Bool) -> Bool {
         guard let holder else { return false }
         switch holder.claim {

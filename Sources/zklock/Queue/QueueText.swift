@@ -2,7 +2,7 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Formats queues for people and for programs.
+/// Formats queues as human-readable tables and as JSON.
 enum QueueText {
     static func table(_ queue: QueueSnapshot, now: Int64) -> String {
         guard !queue.entries.isEmpty else { return "\(queue.path): free".plain + "\n" + others(queue) }
@@ -82,12 +82,13 @@ enum QueueText {
         }
     }
 
-    /// Says that the contender holds, and for how long if that is known.
+    /// Returns the holder's state cell, including how long it has held the lock if that is known.
     private static func holds(_ queue: QueueSnapshot, _ now: Int64) -> String {
         queue.holdingSince.map { "holds for \(Duration.seconds(max(0, (now - $0) / 1000)).brief)" } ?? "holds"
     }
 
-    /// Returns how long ago a contender entered. The clocks of the server and of this machine may differ a little.
+    /// Returns how long ago a contender joined the queue. The result is clamped to zero, because the server's clock and
+    /// the local clock may differ slightly.
     private static func age(_ entry: QueueEntry, _ now: Int64) -> String {
         entry.isHidden ? "?" : Duration.seconds(max(0, (now - entry.entered) / 1000)).brief
     }
@@ -97,13 +98,13 @@ enum QueueText {
 
     /// Describes a contender. The text may have control characters, which are replaced when it is printed.
     static func who(_ entry: QueueEntry) -> String {
-        if entry.isHidden { return "\(entry) (no right to read it)" }
-        return entry.description + (entry.session == 0 ? " (stays until it is deleted by hand)" : "")
-            + (entry.revocation == nil ? "" : " (asked to give up)")
+        if entry.isHidden { return "\(entry) (no read permission)" }
+        return entry.description + (entry.session == 0 ? " (persistent until deleted manually)" : "")
+            + (entry.revocation == nil ? "" : " (revocation requested)")
     }
 
     private static func others(_ queue: QueueSnapshot) -> String {
-        queue.others.isEmpty ? "" : "no contenders: \(queue.others.joined(separator: ", "))".plain + "\n"
+        queue.others.isEmpty ? "" : "other child znodes: \(queue.others.joined(separator: ", "))".plain + "\n"
     }
 
     /// Returns the rows with aligned columns. Control characters in the cells are replaced, so that they cannot affect

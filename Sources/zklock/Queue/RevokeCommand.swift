@@ -6,15 +6,15 @@ import ZooKeeperLocks
 struct RevokeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "revoke",
-        abstract: "Ask the holder of a lock to give it up.",
+        abstract: "Ask the holder of a lock to release it.",
         discussion: """
-            The request is written into the holder's znode, and the holder decides what to do. A `zklock run` sends \
-            SIGTERM to its command, and keeps the lock until the command has ended. A program that uses this library \
-            gets an event. Programs that use other libraries cannot be asked, except for Curator's locks that were \
-            made revocable.
+            The request is written to the holder's znode, and the holder decides how to respond. A `zklock run` sends \
+            SIGTERM to its command and holds the lock until the command exits. An application that uses this library \
+            receives an event. Locks held through other libraries cannot be revoked, except for Curator locks that \
+            were made revocable.
 
-            Exit status: 0 if the holder was asked (with --wait: and is gone), or if the lock is free; 124 if the \
-            holder has not gone in time; 125 if it cannot be asked.
+            Exit status: 0 if the lock is free, or if the request was sent (and, with --wait, the holder released the \
+            lock); 124 if the holder did not release the lock in time; 125 if the request cannot be sent.
 
             Examples:
               zklock revoke /locks/deploy --reason "hotfix 4711 is waiting"
@@ -28,20 +28,20 @@ struct RevokeCommand: AsyncParsableCommand {
         transform: FencingToken.init(argument:))
     var token: FencingToken?
 
-    @Option(help: .init("The reason, which the holder is told.", valueName: "text"))
+    @Option(help: .init("The reason to pass to the holder.", valueName: "text"))
     var reason: String?
 
     @Option(
-        help: .init("How long to wait for the contender to go.", valueName: "duration"),
+        help: .init("How long to wait for the contender to leave the queue.", valueName: "duration"),
         transform: Duration.init(argument:))
     var wait = Duration.zero
 
-    @Argument(help: "The lock.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     mutating func validate() throws {
         guard reason?.utf8.count ?? 0 <= RevocationRequest.maximumReasonLength else {
-            throw ValidationError("--reason: at most \(RevocationRequest.maximumReasonLength) bytes")
+            throw ValidationError("--reason must be at most \(RevocationRequest.maximumReasonLength) bytes long")
         }
     }
 
@@ -55,12 +55,12 @@ struct RevokeCommand: AsyncParsableCommand {
 
     private func revoke(_ client: ZooKeeperClient) async throws -> (String, ExitStatus?) {
         let lock = try DistributedLock(path, client: client)
-        let asked = try await lock.revoke(token: token, reason: reason)
-        guard let asked else { return ("\(path): the lock is free, or has just been given up", nil) }
-        let who = "\(QueueText.who(asked)), token \(asked.fencingToken),"
-        guard wait > .zero else { return ("\(path): \(who) was asked to give up the lock", nil) }
-        return await client.isGone(asked, within: wait)
-            ? ("\(path): \(who) was asked, and has gone", nil)
-            : ("\(path): \(who) was asked \(wait.brief) ago, and has not gone", .notObtained)
+        let target = try await lock.revoke(token: token, reason: reason)
+        guard let target else { return ("\(path): the lock is free, or has just been released", nil) }
+        let contender = "\(QueueText.who(target)), token \(target.fencingToken),"
+        guard wait > .zero else { return ("\(path): \(contender) was asked to release the lock", nil) }
+        return await client.isGone(target, within: wait)
+            ? ("\(path): \(contender) has left the queue as requested", nil)
+            : ("\(path): \(contender) is still in the queue \(wait.brief) after the request", .notObtained)
     }
 }

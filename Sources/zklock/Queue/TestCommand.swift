@@ -5,17 +5,17 @@ import ZooKeeperLocks
 struct TestCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "test",
-        abstract: "Tell by the exit status whether a lock is held, without taking it.",
+        abstract: "Check whether a lock is held, without acquiring it.",
         discussion: """
-            Exit status: 0 if the lock is held, 1 if it is free, 125 if that cannot be determined, 64 for a wrong \
-            command line. Held means that a new contender would have to wait; for a semaphore, that no permit is left, \
-            or that others wait.
+            Exit status: 0 if the lock is held, 1 if it is free, 125 if its state cannot be determined, 64 for a usage \
+            error. A lock counts as held if a new contender would have to wait. For a semaphore, this means that no \
+            permit is free or that other contenders are waiting.
 
-            The answer may be out of date at once. To do something only while nobody else does, run it under the lock: \
-            zklock run --try.
+            The result can be out of date as soon as it is returned. To run a command only if no other client holds \
+            the lock, use `zklock run --try`.
 
             Examples:
-              if zklock test /locks/deploy; then echo "somebody deploys"; fi
+              if zklock test /locks/deploy; then echo "deployment in progress"; fi
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -23,7 +23,7 @@ struct TestCommand: AsyncParsableCommand {
     @Flag(help: "Test whether a reader would have to wait. Readers do not wait for each other.")
     var shared = false
 
-    @Argument(help: "The lock.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     func run() async throws {

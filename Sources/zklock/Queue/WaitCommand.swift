@@ -7,15 +7,17 @@ import ZooKeeperLocks
 struct WaitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait",
-        abstract: "Wait until a lock is free, without taking it.",
+        abstract: "Wait until a lock is free, without acquiring it.",
         discussion: """
-            This command does not enter the queue, so it holds up nobody, and everybody in the queue comes first. \
-            Somebody else may hold the lock again by the time it ends. To do something under the lock, use zklock run.
+            This command does not join the queue, so it never delays other clients, and it waits for all queued \
+            contenders. Another client may have acquired the lock again by the time it exits. To run a command while \
+            holding the lock, use `zklock run`.
 
-            Inside a zklock run that keeps the lock from becoming free, a wait without --timeout fails with 125.
+            If an enclosing `zklock run` prevents the lock from becoming free, a wait without --timeout fails with \
+            status 125.
 
-            Exit status: 0 if the lock is free, 124 if it is not free in time, 125 if that cannot be determined, 64 \
-            for a wrong command line.
+            Exit status: 0 if the lock is free, 124 if it did not become free in time, 125 if its state cannot be \
+            determined, 64 for a usage error.
 
             Examples:
               zklock wait --timeout 10m /locks/migration && ./start-server
@@ -24,14 +26,16 @@ struct WaitCommand: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     @Option(
-        help: .init("Give up after this time, and exit with 124. With 0, only look.", valueName: "duration"),
+        help: .init(
+            "Stop waiting after this time and exit with 124. Use 0 to check once without waiting.",
+            valueName: "duration"),
         transform: Duration.init(argument:))
     var timeout: Duration?
 
     @Flag(help: "Wait until a reader would not have to wait. Readers do not wait for each other.")
     var shared = false
 
-    @Argument(help: "The lock.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     func run() async throws {
@@ -48,12 +52,12 @@ struct WaitCommand: AsyncParsableCommand {
             return (!queue.isHeld(forReaders: shared), queue.holder)
         }
         if isFree { return }
-        let who = holder.map(QueueText.held) ?? "the servers did not answer in time"
-        Zklock.complain("\(path): \(who)")
+        let reason = holder.map(QueueText.held) ?? "the servers did not respond in time"
+        Zklock.complain("\(path): \(reason)")
         throw ExitCode(ExitStatus.notObtained.rawValue)
     }
 
-    /// - Returns: Whether the lock is free. If it is not, the time is over, and `holder` is the last known holder.
+    /// - Returns: Whether the lock is free. If it is not, the wait timed out and `holder` is the last known holder.
     private func follow(
         _ client: ZooKeeperClient, until deadline: ContinuousClock.Instant?
     ) async throws -> (isFree: Bool, holder: QueueEntry?) {
@@ -67,7 +71,7 @@ struct WaitCommand: AsyncParsableCommand {
         }
         let timer = deadline.map { TimerThread.shared.schedule(at: $0) { waiting.cancel() } }
         defer { if let timer { TimerThread.shared.cancel(timer) } }
-        // Returns whether it has ended the wait.
+        // Cancels the wait if an enclosing run blocks it. The task's result is whether it did so.
         let monitor = Task { [path, shared] () -> Bool in
             guard deadline == nil else { return false }
             let isBlocked = await NestedLock.waitsForItself(at: path, client) { queue in
@@ -82,8 +86,8 @@ struct WaitCommand: AsyncParsableCommand {
         if !isFree, await monitor.value {
             throw LockError.wouldDeadlock(
                 path,
-                "this command runs under this lock (ZKLOCK_NODES) and would wait for itself: run it outside, "
-                    + "or set --timeout if the enclosing command does not wait for this one")
+                "this command is running under the same lock (see ZKLOCK_NODES) and would wait for itself: "
+                    + "run it outside the lock, or set --timeout if the enclosing command does not wait for this one")
         }
         return (isFree, last.withLock { $0 })
     }

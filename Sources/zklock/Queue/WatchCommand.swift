@@ -7,10 +7,10 @@ import ZooKeeperLocks
 struct WatchCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "watch",
-        abstract: "Show the queue of a lock and each change of it, until Ctrl-C.",
+        abstract: "Show a lock's queue and follow its changes until you press Ctrl-C.",
         discussion: """
-            The servers report each change, so nothing is polled. In a terminal the picture is redrawn; piped output \
-            has one line for each change. While there is no connection, this says so and shows the last known queue.
+            Uses ZooKeeper watches instead of polling. In a terminal, the table is redrawn in place. Piped output has \
+            one line per change. While zklock is disconnected, it says so and shows the last known queue.
 
             Examples:
               zklock watch /locks/deploy
@@ -19,10 +19,10 @@ struct WatchCommand: AsyncParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
 
-    @Flag(help: "Write one JSON object for each change, with the whole queue.")
+    @Flag(help: "Print the whole queue as one line of JSON after each change.")
     var json = false
 
-    @Argument(help: "The lock.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     private enum Event: Sendable {
@@ -30,22 +30,22 @@ struct WatchCommand: AsyncParsableCommand {
         case state(SessionState)
         case failed(any Error)
         case tick
-        /// The reader of the output is gone.
-        case unread
+        /// The reader has closed standard output.
+        case outputClosed
     }
 
     func run() async throws {
-        let (events, feed) = AsyncStream.makeStream(of: Event.self)
+        let (events, continuation) = AsyncStream.makeStream(of: Event.self)
         DetachedThread.start("zk-reader") {
-            // Waits until the other end of the output is closed. Nothing else ends this.
+            // With no events requested, `poll` returns only when the other end of the output is closed.
             var output = pollfd(fd: STDOUT_FILENO, events: 0, revents: 0)
             while poll(&output, 1, -1) < 0, errno == EINTR {}
-            feed.yield(.unread)
+            continuation.yield(.outputClosed)
         }
-        // The session holds nothing that others wait for, so Ctrl-C may end the process at any time.
+        // This session owns no znodes that other clients wait for, so Ctrl-C can safely kill the process at any time.
         try await ZooKeeperClient.with(try connection.configuration()) { client in
             var view = WatchView(path: path, form: json ? .json : Terminal.canRedraw ? .picture : .lines)
-            let sources = follow(client, feed, ticks: view.form == .picture)
+            let sources = follow(client, continuation, ticks: view.form == .picture)
             defer { for source in sources { source.cancel() } }
             for await event in events {
                 guard try await Self.handle(event, &view, client) else { return }
@@ -53,42 +53,42 @@ struct WatchCommand: AsyncParsableCommand {
         }
     }
 
-    /// - Parameter ticks: Whether to send an event each second, so that the times in a picture go on.
+    /// - Parameter ticks: Whether to emit an event every second, which keeps the displayed durations current.
     private func follow(
-        _ client: ZooKeeperClient, _ feed: AsyncStream<Event>.Continuation, ticks: Bool
+        _ client: ZooKeeperClient, _ continuation: AsyncStream<Event>.Continuation, ticks: Bool
     ) -> [Task<Void, Never>] {
         let queues = Task { [path] in
             do {
-                for try await queue in client.queueChanges(of: path) { feed.yield(.queue(queue)) }
+                for try await queue in client.queueChanges(of: path) { continuation.yield(.queue(queue)) }
             } catch {
-                feed.yield(.failed(error))
+                continuation.yield(.failed(error))
             }
         }
-        let states = Task { for await state in client.states { feed.yield(.state(state)) } }
+        let states = Task { for await state in client.states { continuation.yield(.state(state)) } }
         guard ticks else { return [queues, states] }
-        let clock = Task { while (try? await Task.sleep(for: .seconds(1))) != nil { feed.yield(.tick) } }
+        let clock = Task { while (try? await Task.sleep(for: .seconds(1))) != nil { continuation.yield(.tick) } }
         return [queues, states, clock]
     }
 
-    /// - Returns: Whether to go on.
+    /// - Returns: Whether to keep watching.
     private static func handle(
         _ event: Event, _ view: inout WatchView, _ client: ZooKeeperClient
     ) async throws -> Bool {
         let now = Int64(time(nil)) * 1000
-        let isNews: Bool
+        let needsOutput: Bool
         switch event {
-        case .queue(let queue): isNews = view.update(queue)
+        case .queue(let queue): needsOutput = view.update(queue)
         case .state(.connected) where view.isStale:
-            // No event tells that nothing has changed in the meantime.
+            // No event arrives if the queue did not change during the outage, so read it explicitly.
             guard let queue = try? await client.queue(of: view.path) else { return true }
-            isNews = view.update(queue)
-        case .state(.suspended), .state(.expired): isNews = view.lose(at: now)
-        case .state: isNews = false
+            needsOutput = view.update(queue)
+        case .state(.suspended), .state(.expired): needsOutput = view.lose(at: now)
+        case .state: needsOutput = false
         case .failed(let error): throw error
-        case .tick: isNews = view.form == .picture
-        case .unread: return false
+        case .tick: needsOutput = view.form == .picture
+        case .outputClosed: return false
         }
-        guard isNews, let text = view.text(now: now, size: Terminal.size) else { return true }
+        guard needsOutput, let text = view.text(now: now, size: Terminal.size) else { return true }
         return Zklock.show(text)
     }
 }

@@ -2,15 +2,15 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The output of `zklock watch`, computed from its events.
+/// Tracks the state of `zklock watch` and renders its output.
 struct WatchView {
     enum Form { case picture, lines, json }
 
     let path: NodePath
     let form: Form
     private var queue: QueueSnapshot?
-    /// When the connection was lost, in milliseconds since 1970; `nil` while there is one.
-    private var lost: Int64?
+    /// When the connection was lost, in milliseconds since 1970, or `nil` while connected.
+    private var disconnectedAt: Int64?
 
     init(path: NodePath, form: Form) {
         self.path = path
@@ -18,23 +18,23 @@ struct WatchView {
     }
 
     /// Whether the connection is lost, so that the queue may have changed.
-    var isStale: Bool { lost != nil }
+    var isStale: Bool { disconnectedAt != nil }
 
     /// - Returns: Whether there is anything new to show.
     mutating func update(_ queue: QueueSnapshot) -> Bool {
         var queue = queue
-        // Only a single look at the queue determines this, so it must not count as a difference.
+        // Only a one-off read of the queue fills in this field, so exclude it from the comparison.
         queue.holdingSince = nil
-        defer { (self.queue, lost) = (queue, nil) }
-        return queue != self.queue || lost != nil
+        defer { (self.queue, disconnectedAt) = (queue, nil) }
+        return queue != self.queue || disconnectedAt != nil
     }
 
-    /// Takes note that the connection is lost.
+    /// Records that the connection was lost.
     ///
-    /// - Returns: Whether that is new.
+    /// - Returns: `false` if the loss had already been recorded.
     mutating func lose(at now: Int64) -> Bool {
-        guard lost == nil else { return false }
-        lost = now
+        guard disconnectedAt == nil else { return false }
+        disconnectedAt = now
         return true
     }
 
@@ -48,7 +48,7 @@ struct WatchView {
             line.add("connected", !isStale)
             return line.text + "\n"
         case .lines: return line(queue).plain + "\n"
-        case .picture: return picture(queue, now: now, size)
+        case .picture: return renderScreen(queue, now: now, size)
         }
     }
 
@@ -58,12 +58,13 @@ struct WatchView {
         return "\(path): " + (isStale ? "no connection; last known: " : "") + "\(holder), \(waiting)"
     }
 
-    /// Draws over the previous picture line by line, so that nothing flickers.
-    private func picture(_ queue: QueueSnapshot, now: Int64, _ size: Terminal.Size) -> String {
-        let note = lost.map {
+    /// Overwrites the previous screen line by line to avoid flicker.
+    private func renderScreen(_ queue: QueueSnapshot, now: Int64, _ size: Terminal.Size) -> String {
+        let note = disconnectedAt.map {
             ": no connection for \(Duration.seconds(max(0, (now - $0) / 1000)).brief); this is the last known queue"
         }
-        let rows = QueueText.table(queue, now: lost ?? now).split(separator: "\n").prefix(max(1, size.rows - 3))
+        let rows = QueueText.table(queue, now: disconnectedAt ?? now).split(separator: "\n").prefix(
+            max(1, size.rows - 3))
         return "\u{1b}[H"
             + (["\(path)\(note ?? "")".plain, ""] + rows.map(String.init))
             .map { $0.prefix(columns: size.columns) + "\u{1b}[K\n" }.joined() + "\u{1b}[J"

@@ -5,76 +5,79 @@ import ToolArguments
 import ZooKeeper
 public import ZooKeeperLocks
 
-/// The options of commands that run something under a lock.
+/// The options shared by the subcommands that run a command under a lock.
 struct CommandOptions: ParsableArguments {
-    @Option(help: .init("The label that others see in the queue (default: the command's name).", valueName: "text"))
+    @Option(help: .init("The label shown in the lock's queue (default: the command's name).", valueName: "text"))
     var label: String?
 
     @Option(
         help: .init(
-            "How long a command that has lost the lock may take to end by itself (default: 2s). "
-                + "At most a fifth of the session timeout, which is raised accordingly unless it is given.",
+            "How long the command has to exit after the lock is lost, before it is killed (default: 2s). "
+                + "Limited to a fifth of the session timeout, which is raised to fit unless you set it.",
             valueName: "duration"),
         transform: Duration.init(argument:))
     var killAfter: Duration?
 
     @Option(
         help: .init(
-            "The signal that asks the command to end when the lock is lost or somebody asks for it.",
+            "The signal to send to the command when the lock is lost or revoked.",
             valueName: "name"))
     var signal = StopSignal.usual
 
-    @Flag(help: "Hold the lock until everything that the command has started has ended, not only the command.")
+    @Flag(help: "Hold the lock until the command and all processes that it started have exited.")
     var waitForAll = false
 
-    @Flag(name: [.customLong("private")], help: "Let only those who authenticate as you enter, see or break this lock.")
+    @Flag(
+        name: [.customLong("private")],
+        help: "Allow only clients with your credentials to acquire, inspect or break this lock.")
     var isPrivate = false
 
     @Option(
         help: .init(
-            "The library whose programs have to recognize this contender. zklock itself waits for all of them.",
+            "The library whose clients must recognize this contender. "
+                + "zklock itself respects the contenders of all these libraries.",
             valueName: "library"))
     var recognize = ContenderNaming.curator
 
-    @Flag(help: "Do not ask the command to end when somebody asks for the lock (zklock revoke).")
+    @Flag(help: "Do not signal the command when another client revokes the lock (zklock revoke).")
     var ignoreRevocation = false
 
-    @Flag(name: .shortAndLong, help: "Print no messages; the exit status tells the result.")
+    @Flag(name: .shortAndLong, help: "Print no messages. Only the exit status reports the result.")
     var quiet = false
 
-    @Flag(name: .shortAndLong, help: "Print on standard error what happens.")
+    @Flag(name: .shortAndLong, help: "Print progress details to standard error.")
     var verbose = false
 
-    @Argument(help: "The lock, for example /locks/backup.", transform: ConnectionOptions.path)
+    @Argument(help: "The lock path, for example /locks/backup.", transform: ConnectionOptions.path)
     var path: NodePath
 
     @Argument(parsing: .postTerminator, help: "The command to run, after --.")
     var command: [String]
 
-    private static let usualKillAfter = Duration.seconds(2)
+    private static let defaultKillAfter = Duration.seconds(2)
 
     mutating func validate() throws {
-        func demand(_ condition: Bool, _ message: String) throws {
+        func require(_ condition: Bool, _ message: String) throws {
             guard condition else { throw ValidationError(message) }
         }
-        try demand(!command.isEmpty, "the command is missing: end with \(path) -- COMMAND")
-        try demand(path != .root, "/ cannot be a lock: name a path below it")
-        try demand(!(quiet && verbose), "--quiet or --verbose, not both")
-        try demand(
+        try require(!command.isEmpty, "no command to run: put it after --, as in \(path) -- COMMAND")
+        try require(path != .root, "/ cannot be a lock: specify a path below it")
+        try require(!(quiet && verbose), "use either --quiet or --verbose, not both")
+        try require(
             label?.utf8.count ?? 0 <= Owner.maximumLabelLength,
-            "--label: at most \(Owner.maximumLabelLength) bytes")
+            "--label must be at most \(Owner.maximumLabelLength) bytes long")
     }
 
-    /// Checks what depends on the options of both groups.
+    /// Validates the options that depend on the connection options.
     func validate(with connection: ConnectionOptions) throws {
         if let killAfter {
-            // If no session timeout is given, it is adapted to this value, up to the longest one.
+            // Without --session-timeout, the timeout is raised to fit --kill-after, up to the 10-minute maximum.
             let timeout = connection.sessionTimeout ?? .seconds(600)
             let longest = RunPlan.killShare(of: timeout)
             guard killAfter <= longest else {
                 throw ValidationError(
-                    "--kill-after \(killAfter.brief): choose at most \(longest.brief), "
-                        + "a fifth of a --session-timeout of \(timeout.brief)"
+                    "--kill-after must be at most \(longest.brief) (a fifth of a \(timeout.brief) session timeout), "
+                        + "but is \(killAfter.brief)"
                 )
             }
         }
@@ -84,17 +87,18 @@ struct CommandOptions: ParsableArguments {
     }
 
     func plan(_ connection: ConnectionOptions) throws -> RunPlan {
-        let killAfter = killAfter ?? Self.usualKillAfter
+        let killAfter = killAfter ?? Self.defaultKillAfter
         let sessionTimeout = max(ConnectionOptions.usualSessionTimeout, killAfter * 6)
-        let voice = RunVoice(quiet ? .silent : verbose ? .verbose : .normal)
+        let reporter = RunVoice(quiet ? .silent : verbose ? .verbose : .normal)
         var configuration = try connection.configuration(
             sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose)
-        // A command that begins later would be asked to end at once.
+        // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.
         let timeout = configuration.sessionTimeout
         configuration.leastForHolder = min(killAfter, RunPlan.killShare(of: timeout)) + RunPlan.margin(of: timeout) * 2
-        // The client's threads keep the lock alive, so they must not wait for a reader of these messages.
+        // The client's threads keep the lock alive, so they must never block on writing a log message.
         let handler = configuration.logger.handler
-        configuration.logger = Logger(label: "zklock") { _ in PatientLogHandler(base: handler, writer: voice.writer) }
+        configuration.logger = Logger(label: "zklock") { _ in PatientLogHandler(base: handler, writer: reporter.writer)
+        }
         return RunPlan(
             path: path,
             naming: recognize,
@@ -105,19 +109,19 @@ struct CommandOptions: ParsableArguments {
             ignoresRevocation: ignoreRevocation,
             stopSignal: signal,
             waitsForAll: waitForAll,
-            voice: voice,
+            voice: reporter,
             program: command.first ?? "",
             configuration: configuration)
     }
 
-    /// Carries out `plan`, and exits as the command did, or with one of zklock's own statuses.
+    /// Executes `plan`, then exits with the command's status or with one of zklock's own.
     func carryOut(_ plan: RunPlan) throws -> Never {
         var plan = plan
-        // The run gives up by itself after `connectLimit`. The client gives up later, since it waits for its threads
-        // before it reports that.
+        // The run enforces `connectLimit` itself. The client's timeout is set later than that, because the client waits
+        // for its threads before it reports a timeout.
         plan.configuration.connectTimeout = min(plan.connectLimit + .seconds(10), .seconds(86_400))
         let command = RawArguments.command
-        // A command that cannot be run is no reason to wait for the lock.
+        // Fail before waiting for the lock if the command cannot be run anyway.
         if let name = command.first, let fault = ProgramFault.find(in: name) {
             if !quiet { Zklock.complain(plan.refusal(fault)) }
             Glibc.exit(ExitStatus(startError: fault.code).rawValue)
@@ -131,7 +135,7 @@ struct CommandOptions: ParsableArguments {
 }
 
 extension ContenderNaming: ExpressibleByArgument {
-    /// The library as people name it.
+    /// The library's name on the command line.
     private var library: String {
         switch self {
         case .curator: "curator"

@@ -3,34 +3,37 @@ import ArgumentParser
 struct ElectCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "elect",
-        abstract: "Stand for election, run a command while elected, and stand again when the leadership is lost.",
+        abstract: "Run a command while elected leader, and rejoin the election if leadership is lost.",
         usage: "zklock elect [<options>] <path> -- <command> [<argument> ...]",
         discussion: """
-            This is for a service that must be active on only one of many machines. The leadership is a lock: \
-            candidates are served in the order in which they ask, and `zklock ls`, `watch`, `revoke` and `break` show \
-            and change who holds it. The command is started when zklock is elected. It finds the lock in ZKLOCK_PATH, \
-            its znode in ZKLOCK_NODE and the number of its term in ZKLOCK_TOKEN. That number is larger than that of \
-            every earlier leader. It does not count the terms.
+            Use this for a service that must be active on only one of several machines. Leadership is a lock: \
+            candidates are elected in the order in which they join, and you can inspect or change the leader with \
+            `zklock ls`, `watch`, `revoke` and `break`. zklock starts the command when it is elected. The command \
+            receives the lock path in ZKLOCK_PATH, its znode in ZKLOCK_NODE and its term number in ZKLOCK_TOKEN. The \
+            term number is greater than that of every earlier leader, but the numbers are not consecutive.
 
-            When the leadership is lost, because the servers cannot be reached, or because they or somebody else took \
-            it away, everything that the command has started is asked to end (SIGTERM) and killed after --kill-after, \
-            as with `zklock run`. Then zklock queues again, behind the others, and starts the command anew when it is \
-            elected. When somebody asks for the leadership (`zklock revoke`), the command gets a SIGTERM, and when it \
-            has ended, zklock ends what it has left behind (or waits for that, with --wait-for-all) and queues again \
-            as well. --signal names another signal for both cases.
+            Leadership is lost if the servers are unreachable, if they expire the session, or if another client breaks \
+            the lock. As with `zklock run`, the command and all processes that it started then receive SIGTERM and are \
+            killed after --kill-after. zklock rejoins at the back of the queue and restarts the command when it is \
+            elected again.
 
-            A command that ends by itself gives up the leadership for good: zklock exits as the command did, and the \
-            next candidate is elected. A service manager that restarts zklock (systemd, with Restart=always) makes it \
-            a candidate again.
+            If another client revokes the leadership (`zklock revoke`), the command receives SIGTERM. Once it has \
+            exited, zklock stops any processes that it left behind (or waits for them, with --wait-for-all) and \
+            rejoins the queue. Use --signal to send a different signal on both loss and revocation.
 
-            Signals are forwarded to the command; `man zklock` lists the exceptions. A SIGTERM, a SIGINT or Ctrl-C \
-            also ends the candidacy, even if the command handles it: zklock exits when the command has ended, even if \
-            the leadership is lost in the meantime. A SIGHUP or SIGQUIT ends the candidacy only while zklock waits to \
-            be elected, or when the leadership has just been lost.
+            If the command exits by itself, zklock leaves the election and exits with the command's status, and the \
+            next candidate is elected. To rejoin automatically, let a service manager restart zklock (for example, \
+            systemd with Restart=always).
 
-            Exit status: that of the command (128 + n if signal n ended it, or zklock while it waited); 123 if \
-            somebody asked zklock to end and the leadership was lost before the command had ended; 125 if zklock \
-            itself failed; 126 if the command cannot be run; 127 if it is not found; 64 for a wrong command line.
+            Signals are forwarded to the command; `man zklock` lists the exceptions. SIGTERM, SIGINT and Ctrl-C also \
+            end the candidacy, even if the command handles the signal: zklock exits once the command has exited, even \
+            if leadership is lost in the meantime. SIGHUP and SIGQUIT end the candidacy only while zklock is waiting \
+            to be elected, or when leadership has just been lost.
+
+            Exit status: the command's own status (128 + n if signal n terminated the command, or terminated zklock \
+            while it was waiting); 123 if zklock was asked to exit and leadership was lost before the command exited; \
+            125 if zklock itself failed; 126 if the command cannot be run; 127 if it is not found; 64 for a usage \
+            error.
 
             Examples:
               zklock elect /services/importer -- ./importer

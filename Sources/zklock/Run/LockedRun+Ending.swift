@@ -3,41 +3,43 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What happens when the command has ended.
+/// The phase after the command has exited.
 extension LockedRun {
-    private static let patience = Duration.seconds(2)
-    /// The longest clean-up once the time is over: enough for a server that answers.
-    private static let lateness = Duration.milliseconds(150)
-    /// The longest time to wait for a reader of the messages.
-    private static let timeToRead = Duration.milliseconds(300)
+    private static let cleanupTimeout = Duration.seconds(2)
+    /// The clean-up limit after a timeout. It is short, but sufficient for a responsive server.
+    private static let shortCleanupTimeout = Duration.milliseconds(150)
+    /// How long to wait for pending messages to be written before exiting.
+    private static let finalFlushTimeout = Duration.milliseconds(300)
 
-    /// Keeps the lock after the command has ended, if `--hold-for` asks for that.
+    /// Keeps holding the lock after the command has exited, if `--hold-for` requires it.
     ///
-    /// - Returns: `ending` if there is nothing to wait for.
+    /// - Returns: `ending` if zklock can exit now, or `nil` if it has to keep holding the lock.
     mutating func keep(_ ending: RunEnding) -> RunEnding? {
         guard let holdFor = plan.holdFor, loss == nil, interruption == nil, !isStopping else { return ending }
-        // Ctrl-C went only to the command, which had the terminal, but is meant for zklock, too.
+        // Only the command received Ctrl-C, because it owned the terminal, but the user meant to interrupt zklock too.
         if isInterruptedAtTerminal || ending == .interrupted(tellingJob: true) { return ending }
-        let rest = grant + holdFor - .now
-        guard rest > .zero else { return ending }
+        let remaining = grant + holdFor - .now
+        guard remaining > .zero else { return ending }
         kept = ending
-        TimerThread.shared.schedule(at: .now + rest) { [feed] in feed.yield(.heldLongEnough) }
-        // A reader of the command's output must not wait for this. The guardian has the same descriptors.
+        TimerThread.shared.schedule(at: .now + remaining) { [feed] in feed.yield(.heldLongEnough) }
+        // Close standard output so that a reader of the command's output sees EOF now. The guardian shares the
+        // descriptors, so it has to exit too.
         guardian.dismiss()
         StandardDescriptors.leave()
-        voice.detail("the lock is kept for another \(rest.brief)")
-        voice.show("zklock: \(plan.path): the command has ended, the lock is kept for another \(rest.brief)")
+        voice.detail("holding the lock for another \(remaining.brief)")
+        voice.show("zklock: \(plan.path): the command has exited; holding the lock for another \(remaining.brief)")
         return nil
     }
 
-    /// Handles a signal while the lock is kept. It ends the wait, which is no failure of the command that has ended.
-    /// Only an interrupt from a person is meant for the whole script.
+    /// Handles a signal during the `--hold-for` period. The signal ends that period, but zklock still exits with the
+    /// command's status, because the command did not fail. The exception is SIGINT, with which the user means to
+    /// interrupt the whole script.
     func signalWhileKeeping(_ number: Int32) -> RunEnding? {
         if Self.harmless.contains(number) { return nil }
         return number == SIGINT ? RunEnding(signal: number) : kept
     }
 
-    /// Queues again after the leadership was lost. No process is left that acts as a leader.
+    /// Rejoins the queue after leadership was lost. By this point, all processes of the previous term have exited.
     mutating func campaignAgain() {
         for timer in lastResorts { TimerThread.shared.cancel(timer) }
         guardian.end()
@@ -49,7 +51,7 @@ extension LockedRun {
         tickLater()
     }
 
-    /// Releases the lock, and ends the session and the guardian, within a short time.
+    /// Releases the lock, closes the session and shuts down the guardian, with a short time limit.
     mutating func cleanUp() async {
         guardian.end()
         guardian.dismiss()
@@ -57,18 +59,20 @@ extension LockedRun {
         onlooker?.cancel()
         voice.clear()
         if let client {
-            let isOver = Promise<Void>()
-            TimerThread.shared.schedule(at: .now + (isLate ? Self.lateness : Self.patience)) { isOver.resolve(()) }
+            let finished = Promise<Void>()
+            TimerThread.shared.schedule(at: .now + (isLate ? Self.shortCleanupTimeout : Self.cleanupTimeout)) {
+                finished.resolve(())
+            }
             Task { [lease] in
                 await lease?.release()
                 await client.close()
-                isOver.resolve(())
+                finished.resolve(())
             }
-            // If this takes longer, the servers end the session by themselves, only later.
-            await isOver.value()
+            // If the time limit is reached first, the servers will expire the session later.
+            await finished.value()
         }
-        // Waits here, since a container's first process may not collect the guardian.
+        // Reap the guardian here, because PID 1 in a container may not reap orphans.
         await guardian.ended()
-        await voice.flush(within: Self.timeToRead)
+        await voice.flush(within: Self.finalFlushTimeout)
     }
 }

@@ -3,12 +3,12 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What happens while the lock is held.
+/// The phase during which the lock is held.
 extension LockedRun {
-    /// Time for messages that should appear before those of the command.
-    private static let patience = Duration.milliseconds(50)
-    /// The guardian goes on for three seconds with processes that cannot be killed.
-    private static let guardiansPatience = Duration.seconds(5)
+    /// How long to wait for zklock's pending messages, so that they appear before the command's output.
+    private static let flushTimeout = Duration.milliseconds(50)
+    /// Longer than the three seconds for which the guardian retries processes that it cannot kill.
+    private static let guardianKillDelay = Duration.seconds(5)
 
     mutating func begin(_ lease: Lease) async -> RunEnding? {
         self.lease = lease
@@ -16,65 +16,66 @@ extension LockedRun {
         onlooker?.cancel()
         onlooker = nil
         voice.clear()
-        // The lock was obtained when it was not wanted any more.
+        // A termination signal arrived before the grant, so do not start the command.
         if let interruption { return RunEnding(signal: interruption) }
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let killAfter = min(plan.killAfter, RunPlan.killShare(of: timeout))
         let margin = RunPlan.margin(of: timeout)
         if killAfter < plan.killAfter {
-            let text = "--kill-after is cut to \(killAfter.brief): the session timeout is only \(timeout.brief)"
+            let text = "--kill-after was reduced to \(killAfter.brief): the session timeout is only \(timeout.brief)"
             if plan.isKillAfterChosen { voice.error(text) } else { voice.detail(text) }
         }
         voice.detail("obtained \(lease.node) after \((grant - begin).brief), token \(lease.fencingToken)")
         Task { [feed] in
             for await event in lease.events { feed.yield(.lease(event, of: lease)) }
         }
-        await voice.flush(within: Self.patience)
+        await voice.flush(within: Self.flushTimeout)
         guardian.start(
             GuardianOrder.Start(
                 path: plan.path.string, node: lease.node.string, token: "\(lease.fencingToken)",
                 deadline: BootTime.nanoseconds(lease.validUntil), killAfter: killAfter.nanoseconds,
                 margin: margin.nanoseconds,
-                // In a pipeline, other processes of the job may use the terminal. The command then gets it when it asks
-                // for it.
+                // In a pipeline, other processes in the job may be using the terminal. In that case the command becomes
+                // the foreground group only when it tries to access the terminal.
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
-                // Otherwise zklock exits with the command in any case.
+                // Without these options, zklock exits with the command anyway and does not need the reports.
                 reportsTypedSignals: plan.isElection || plan.holdFor != nil),
             with: lease, every: timeout / 40)
         return nil
     }
 
-    /// - Returns: How to end, if the lock was only kept after the command had ended.
+    /// - Returns: The outcome, if the event ends the `--hold-for` period after the command has exited.
     mutating func happened(_ event: LeaseEvent) -> RunEnding? {
         switch event {
-        case .suspended: voice.detail("the connection is lost")
-        case .restored: voice.detail("connected again")
+        case .suspended: voice.detail("lost the connection")
+        case .restored: voice.detail("reconnected")
         case .lost(let reason):
             if let kept {
-                voice.error("\(plan.path): the lock is lost (\(reason)) before the time of --hold-for was over")
+                voice.error("\(plan.path): lost the lock (\(reason)) before --hold-for elapsed")
                 return kept
             }
             loss = loss ?? reason
             guardian.send(.stop)
-            killLater(reason)
+            scheduleFallbackKill(reason)
         case .holdEnds: break
-        case .revocationRequested(let request): return asked(request)
+        case .revocationRequested(let request): return handleRevocation(request)
         }
         return nil
     }
 
-    /// Asks the command to end, as if somebody had sent it the signal. A command that handles the signal can end in
-    /// good order, and one that ignores it keeps the lock.
-    private mutating func asked(_ request: RevocationRequest) -> RunEnding? {
+    /// Handles a revocation request by sending the stop signal to the command, without a kill deadline. A command that
+    /// handles the signal can exit gracefully, and one that ignores it keeps the lock.
+    private mutating func handleRevocation(_ request: RevocationRequest) -> RunEnding? {
         guard !plan.ignoresRevocation else {
-            voice.detail("asked to give up the lock \(request)")
+            voice.detail("asked to release the lock \(request)")
             return nil
         }
         if let kept { return kept }
-        voice.error("\(plan.path): asked to give up the lock \(request); the command is asked to end")
+        voice.error("\(plan.path): asked to release the lock \(request); stopping the command")
         if plan.isElection {
-            // The command may just have ended by itself, so another term follows only if the guardian confirms this.
+            // The command may have just exited by itself, so rejoin the election only if the guardian confirms that it
+            // was still running.
             guardian.send(.resign)
         } else {
             isStopping = true
@@ -85,9 +86,9 @@ extension LockedRun {
 
     mutating func told(_ report: GuardianReport?) async -> RunEnding? {
         switch report {
-        case .started(let pid): voice.detail("runs as process \(pid)")
+        case .started(let pid): voice.detail("command started as process \(pid)")
         case .refused:
-            voice.error("\(plan.path): the lock is lost (\(lossText)); the command was not started")
+            voice.error("\(plan.path): lost the lock (\(lossText)); the command was not started")
             guard plan.isElection, interruption == nil else { return RunEnding(.lost) }
             campaignAgain()
         case .failed(let code):
@@ -98,42 +99,42 @@ extension LockedRun {
             isStopping = true
             voice.error(
                 overdue
-                    ? "\(plan.path): the servers have not answered for too long; the command is asked to end"
-                    : "\(plan.path): the lock is lost (\(lossText)); the command is asked to end")
+                    ? "\(plan.path): no response from the servers for too long; stopping the command"
+                    : "\(plan.path): lost the lock (\(lossText)); stopping the command")
         case .resigning: isStopping = true
         case .typed(let signal): typed(signal)
-        case .outlived: voice.detail("the command has ended; what it has started is waited for")
-        case .killing: voice.detail("killing the processes that are left")
+        case .outlived: voice.detail("the command has exited; waiting for the processes that it started")
+        case .killing: voice.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
             if left > 0 {
-                voice.error("\(left) processes of the command cannot be killed: they may go on without the lock")
+                voice.error("cannot kill \(left) of the command's processes; they may keep running without the lock")
             }
             let status = WaitStatus(status)
-            voice.detail("the command ended with \(status.exitCode)")
-            // A SIGINT that zklock has sent did not come from the terminal, and the rest of the job goes on.
+            voice.detail("the command exited with status \(status.exitCode)")
+            // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
             let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
             let ending = RunEnding(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
             let isInterrupted =
                 interruption != nil || isInterruptedAtTerminal || ending == .interrupted(tellingJob: true)
-            // A command that was asked to give up the leadership, and did, stands for election again, as after a loss.
+            // After stepping down on request, rejoin the election just as after a loss.
             guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
                 return stopped || isLastResort ? RunEnding(.lost) : keep(ending)
             }
             campaignAgain()
         case nil:
-            // A guardian that ends as planned has reported the end of the command before.
+            // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
             if lease != nil { await killOrphans() }
-            voice.error("the guardian of the command was killed, and the command with it")
+            voice.error("the guardian process was killed, so the command was killed too")
             return RunEnding(loss == nil ? .failed : .lost)
         }
         return nil
     }
 
-    private var lossText: String { loss.map { "\($0)" } ?? "the lease ran out" }
+    private var lossText: String { loss.map { "\($0)" } ?? "the lease expired" }
 
-    /// Kills all processes if the guardian has not done so in time, because it is stopped or starved. The guardian is
-    /// woken to report how that ended, and killed only if it does not.
-    private mutating func killLater(_ reason: LossReason) {
+    /// Schedules a fallback that kills all processes in case the guardian is stopped or starved of CPU and fails to do
+    /// so in time. The guardian is then resumed so that it can report the outcome, and is killed only if it does not.
+    private mutating func scheduleFallbackKill(_ reason: LossReason) {
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let margin = RunPlan.margin(of: timeout)
         let due = ContinuousClock.now + (reason == .leaseExpired ? margin / 2 : plan.killAfter + margin)
@@ -143,13 +144,13 @@ extension LockedRun {
                 ProcessTree.signalDescendants(SIGKILL, sparing: guardian.pid)
                 kill(guardian.pid, SIGCONT)
             },
-            TimerThread.shared.schedule(at: due + Self.guardiansPatience) {
+            TimerThread.shared.schedule(at: due + Self.guardianKillDelay) {
                 ProcessTree.signalDescendants(SIGKILL)
             },
         ]
     }
 
-    /// Kills the children of a guardian that was killed: this process has inherited them.
+    /// Kills the processes that zklock inherited, as a subreaper, when the guardian was killed.
     private func killOrphans() async {
         let end = ContinuousClock.now + .seconds(3)
         while ProcessTree.signalDescendants(SIGKILL) > 0, ContinuousClock.now < end {

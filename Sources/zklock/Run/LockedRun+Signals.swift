@@ -2,28 +2,28 @@ import Glibc
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Signals and job control. The terminal suspends the command; then this process suspends itself, so that the shell
-/// notices.
+/// Signal handling and job control. When the terminal suspends the command, zklock suspends itself too, so that the
+/// shell sees the job as stopped.
 extension LockedRun {
-    /// The longest time until a suspension begins.
+    /// The longest time that a stop signal is expected to take to suspend this process.
     private static let suspensionDelay = Duration.milliseconds(200)
-    /// Time for the waiting line to disappear before the shell's prompt appears.
-    private static let patience = Duration.milliseconds(50)
+    /// How long to wait for the status line to be cleared before the shell prints its prompt.
+    private static let flushTimeout = Duration.milliseconds(50)
 
-    /// The signals that are caught and forwarded to the command. The others cannot be caught, or concern zklock's own
-    /// process: its faults, its children, its use of pipes and the terminal, and ``ProcessReserve``.
+    /// The signals that zklock catches and forwards to the command. The others either cannot be caught or concern
+    /// zklock's own process: its faults, its children, its use of pipes and the terminal, and ``ProcessLimitMonitor``.
     private static let forwarded =
         [
             SIGHUP, SIGINT, SIGQUIT, SIGABRT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM, SIGCONT, SIGTSTP, SIGURG, SIGXCPU,
             SIGXFSZ, SIGVTALRM, SIGPROF, SIGWINCH, SIGIO, SIGPWR,
         ] + Array(__libc_current_sigrtmin()...__libc_current_sigrtmax())
 
-    /// The forwarded signals that do not end zklock while no command runs.
+    /// The forwarded signals that do not terminate zklock when no command is running.
     static let harmless = [SIGUSR1, SIGUSR2, SIGURG, SIGWINCH, SIGTSTP, SIGCONT]
 
-    /// The signals that ask a program to end. SIGHUP is not one of them, since many services read their configuration
-    /// again on it, nor is SIGQUIT, on which others print what their threads do.
-    private static let ending = [SIGINT, SIGTERM]
+    /// The signals that request termination. SIGHUP is excluded because many services use it to reload their
+    /// configuration, and SIGQUIT because some use it to print a thread dump.
+    private static let terminationSignals = [SIGINT, SIGTERM]
 
     func catchSignals() {
         SignalPipe.catchSignals(Self.forwarded)
@@ -31,7 +31,7 @@ extension LockedRun {
         SignalPipe.forward { [feed] in feed.yield(.signal($0)) }
     }
 
-    /// - Returns: How to end, if nothing has to end before that.
+    /// - Returns: The outcome if zklock should exit now, or `nil` if it has to keep running.
     mutating func signal(_ number: Int32) async -> RunEnding? {
         if isSuspended, number == SIGCONT {
             resume()
@@ -39,31 +39,31 @@ extension LockedRun {
         }
         if kept != nil, let ending = signalWhileKeeping(number) { return ending }
         guard lease != nil, kept == nil else { return await signalWithoutCommand(number) }
-        // This matters even if the lock is not lost yet. It may be lost while the command is ending, and whoever sent
-        // the signal does not want another term.
-        if asksToEnd(number) { interruption = number }
+        // Record the signal even if the lock is still held. The lock may be lost while the command shuts down, and the
+        // sender does not want zklock to start another term.
+        if requestsTermination(number) { interruption = number }
         guardian.send(.signal(number))
         return nil
     }
 
-    /// Handles a signal that the terminal has sent to the command instead of zklock.
+    /// Handles a signal that the terminal sent to the command instead of zklock.
     mutating func typed(_ number: Int32) {
-        if asksToEnd(number) { isInterruptedAtTerminal = true }
+        if requestsTermination(number) { isInterruptedAtTerminal = true }
     }
 
-    private func asksToEnd(_ number: Int32) -> Bool {
-        Self.ending.contains(number) || [SIGHUP, SIGQUIT].contains(number) && hasToEnd
+    private func requestsTermination(_ number: Int32) -> Bool {
+        Self.terminationSignals.contains(number) || [SIGHUP, SIGQUIT].contains(number) && mustStop
     }
 
-    /// Whether the command has to end, whatever the guardian has reported so far.
-    private var hasToEnd: Bool { isStopping || loss != nil }
+    /// Whether the command has to stop, even if the guardian has not reported that yet.
+    private var mustStop: Bool { isStopping || loss != nil }
 
     private mutating func signalWithoutCommand(_ number: Int32) async -> RunEnding? {
         switch number {
         case SIGTSTP:
             voice.clear()
-            await voice.flush(within: Self.patience)
-            // The terminal has sent the signal to the rest of the job as well.
+            await voice.flush(within: Self.flushTimeout)
+            // Suspend only this process. The terminal has already signalled the rest of the job.
             SignalPipe.restoreDefault(number)
             kill(getpid(), number)
         case SIGCONT: SignalPipe.install(SIGTSTP)
@@ -78,21 +78,21 @@ extension LockedRun {
         return nil
     }
 
-    /// Suspends this process after the command was suspended. Meanwhile nobody keeps the lock alive, so the guardian
-    /// kills the command when the lease runs out.
+    /// Suspends zklock after the command was suspended. The lease is not renewed in the meantime, so the guardian kills
+    /// the command if the lease is about to expire.
     mutating func suspend(by number: Int32) async {
         isSuspended = true
-        await voice.flush(within: Self.patience)
+        await voice.flush(within: Self.flushTimeout)
         if number == SIGSTOP {
             kill(getpid(), number)
         } else {
-            // This suspends the whole job. The terminal has suspended only the command, and the shell takes the job for
-            // suspended only when all of it is.
+            // Suspend the whole job. The terminal stopped only the command, and the shell considers a job stopped only
+            // when all of its processes are.
             SignalPipe.restoreDefault(number)
             kill(0, number)
         }
-        // A shell without job control has these signals ignored. Then this process is not suspended, and nobody else
-        // would resume the command.
+        // A shell without job control starts zklock with these signals ignored. zklock is then not suspended, and has
+        // to resume the command itself because nothing else would.
         TimerThread.shared.schedule(at: .now + Self.suspensionDelay) { [feed] in feed.yield(.awake) }
     }
 

@@ -2,37 +2,37 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What happens until the lock is obtained, or the time for that is over.
+/// The phase until the lock is acquired or the wait times out.
 extension LockedRun {
-    /// How long after the timeout the wait may still report by itself that its time is over.
-    private static let slack = Duration.milliseconds(100)
-    /// The number of attempts to get a lock that may not be waited for. A single one could fail because of a contender
-    /// that only tries, and is gone a moment later.
-    private static let tries = 10
-    private static let pause = Duration.milliseconds(100)
-    /// A wait that is shorter than this is not announced.
-    private static let silence = Duration.milliseconds(500)
+    /// Extra time after the timeout in which the acquire call can report the timeout itself.
+    private static let timeoutSlack = Duration.milliseconds(100)
+    /// The number of attempts that a nested run makes when waiting could deadlock. A single attempt could fail because
+    /// of another contender that is only trying the lock and leaves the queue a moment later.
+    private static let nestedAttempts = 10
+    private static let retryDelay = Duration.milliseconds(100)
+    /// Waits shorter than this are not logged.
+    private static let announcementDelay = Duration.milliseconds(500)
 
-    /// Sets the limits. The timeout covers both finding a server and waiting in the queue.
+    /// Schedules the connection and wait timeouts. `--timeout` covers both connecting and waiting in the queue.
     func setLimits() {
         TimerThread.shared.schedule(at: begin + plan.connectLimit) { [feed] in feed.yield(.unreachable) }
         if let timeout = plan.timeout, timeout > .zero {
-            TimerThread.shared.schedule(at: begin + timeout + Self.slack) { [feed] in feed.yield(.overdue) }
+            TimerThread.shared.schedule(at: begin + timeout + Self.timeoutSlack) { [feed] in feed.yield(.overdue) }
         }
         tickLater()
     }
 
-    /// Connects and acquires, in a task that a signal can cancel.
+    /// Connects and acquires the lock in a separate task, which a signal can cancel.
     mutating func wait() {
         waiter = Task { [plan, feed, client, lease, begin] in
             do {
-                // The lease of the previous term. Its znode may still be there, ahead of the next one.
+                // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
                 let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
                 feed.yield(.connected(client))
                 await plan.warnIfPathIsOpen(client)
                 var plan = plan
-                let tries = try await NestedLock.check(plan, client) ? Self.tries : 0
+                let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0
                 if tries > 0 { plan.timeout = .zero }
                 let monitor = Self.monitorNesting(plan, client, feed)
                 defer { monitor?.cancel() }
@@ -42,7 +42,7 @@ extension LockedRun {
                         return _ = feed.yield(.acquired(lease))
                     } catch LockError.timedOut where tries > 0 {
                         guard attempt < tries else { throw NestedLock.refusal(of: plan) }
-                        try await Task.sleep(for: Self.pause)
+                        try await Task.sleep(for: Self.retryDelay)
                     }
                 }
             } catch {
@@ -52,7 +52,7 @@ extension LockedRun {
         lease = nil
     }
 
-    /// Starts a task that reports if a wait for a permit depends on an enclosing run.
+    /// Starts a task that reports when an enclosing run blocks the wait for a permit.
     private static func monitorNesting(
         _ plan: RunPlan, _ client: ZooKeeperClient, _ feed: AsyncStream<Event>.Continuation
     ) -> Task<Void, Never>? {
@@ -64,12 +64,12 @@ extension LockedRun {
         }
     }
 
-    /// Ends a wait without a timeout. Any other wait continues, because the enclosing run may end in time.
+    /// Fails the run if it has no timeout. With a timeout it keeps waiting, because the enclosing run may exit in time.
     mutating func waitsForItself() -> RunEnding? {
         guard lease == nil, interruption == nil else { return nil }
         isWaitingForItself = true
         guard plan.timeout == nil else { return nil }
-        let remedy = "leave out zklock here, or set --timeout if the enclosing command does not wait for this one"
+        let remedy = "remove the inner zklock, or set --timeout if the enclosing command does not wait for this one"
         voice.error("\(LockError.wouldDeadlock(plan.path, "\(NestedLock.lackOfPermits): \(remedy)"))")
         return RunEnding(.failed)
     }
@@ -83,13 +83,14 @@ extension LockedRun {
         if let warning = plan.warning(granted: client.sessionTimeout) { voice.error(warning) }
     }
 
-    /// Follows the queue for a person at a terminal. For a log, reads it once.
+    /// Starts following the queue to update the status line on a terminal. Without a terminal, reads the queue once for
+    /// a log message.
     mutating func look() {
         guard plan.voice.level != .silent, onlooker == nil, let client else { return }
         onlooker = Task { [path = plan.path, feed, isLive = voice.isLive] in
             do {
                 guard isLive else {
-                    try await Task.sleep(for: Self.silence)
+                    try await Task.sleep(for: Self.announcementDelay)
                     feed.yield(.queue(try await client.queue(of: path)))
                     return
                 }
@@ -97,12 +98,12 @@ extension LockedRun {
                 defer { states.cancel() }
                 for try await queue in client.queueChanges(of: path) { feed.yield(.queue(queue)) }
             } catch {
-                // The line is not updated any more. The wait itself reports what is wrong.
+                // The status line just stops updating. The acquire call reports the underlying error.
             }
         }
     }
 
-    /// Updates the waiting line each second, so that the time on it goes on.
+    /// Schedules the once-a-second update of the elapsed time in the status line.
     func tickLater() {
         guard voice.isLive, lease == nil else { return }
         TimerThread.shared.schedule(at: .now + .seconds(1)) { [feed] in feed.yield(.tick) }
@@ -121,13 +122,13 @@ extension LockedRun {
 
     mutating func announce() {
         guard lease == nil, !voice.mayDraw, !isAnnounced, let queue, queue.ahead(of: own ?? plan.path) != 0,
-            ContinuousClock.now - begin >= Self.silence
+            ContinuousClock.now - begin >= Self.announcementDelay
         else { return }
         isAnnounced = true
         voice.error(WaitingLine.announcement(queue))
     }
 
-    // MARK: Without a lock
+    // MARK: Failure to acquire the lock
 
     mutating func failure(_ error: any Error) async -> RunEnding {
         if let interruption { return RunEnding(signal: interruption) }
@@ -140,12 +141,12 @@ extension LockedRun {
         return notObtained(ahead: ahead, holder: known)
     }
 
-    /// Reports that the lock was not obtained. If the exit status is 0, that counts as a success and needs no message:
-    /// cron sends a mail for each line. A wait that ends without servers is never a success, since nobody may be
-    /// doing the job.
+    /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
+    /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
+    /// is possible that no other client is running the job.
     private func notObtained(ahead: Int?, holder: Holder?) -> RunEnding {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
-        // A run that only tries gets here only by an answer of the servers.
+        // A `--try` run reaches this point only after a response from the servers.
         let isConflict = plan.timeout == .zero || hasWaited && client?.state == .connected
         if plan.conflictExitCode == 0, !isConflict {
             voice.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
@@ -157,16 +158,16 @@ extension LockedRun {
         return .exit(plan.conflictExitCode)
     }
 
-    /// Finds out who holds the lock. A run that does not wait has not asked for that yet.
+    /// Looks up the current holder. A `--try` run has not read the queue yet.
     private func holder() async -> Holder? {
         guard plan.timeout == .zero, plan.voice.level != .silent, let client else { return nil }
-        let answer = Promise<Holder?>()
-        TimerThread.shared.schedule(at: .now + .seconds(1)) { answer.resolve(nil) }
+        let result = Promise<Holder?>()
+        TimerThread.shared.schedule(at: .now + .seconds(1)) { result.resolve(nil) }
         Task { [path = plan.path] in
             let entry = try? await client.queue(of: path).holder
-            answer.resolve(entry.map { Holder($0) })
+            result.resolve(entry.map { Holder($0) })
         }
-        return await answer.value()
+        return await result.value()
     }
 
     mutating func unreachable() -> RunEnding? {

@@ -3,8 +3,8 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// One run of `zklock run` or `zklock elect`: waits for the lock, has the guardian run the command, and reports how it
-/// ended. Everything that happens arrives as an event, and events are handled one at a time.
+/// One execution of `zklock run` or `zklock elect`. It waits for the lock, has the guardian run the command, and
+/// reports the outcome. All inputs arrive as events, which are handled one at a time.
 struct LockedRun {
     enum Event: Sendable {
         case connected(ZooKeeperClient)
@@ -13,9 +13,9 @@ struct LockedRun {
         case queue(QueueSnapshot)
         case acquired(Lease)
         case failed(any Error)
-        /// No server has answered within the time for that.
+        /// No server responded within the connection time limit.
         case unreachable
-        /// The time to wait is over, and so is a little more, in which the wait should have reported that itself.
+        /// The timeout and a short grace period have passed without the acquire call reporting a timeout.
         case overdue
         /// No permit can be granted before an enclosing run ends.
         case waitsForItself
@@ -23,11 +23,11 @@ struct LockedRun {
         case guardian(GuardianReport?)
         case lease(LeaseEvent, of: Lease)
         case tick
-        /// A suspension should have begun by now.
+        /// Enough time has passed for zklock's own suspension to have taken effect.
         case awake
-        /// All processes are being killed without the guardian.
+        /// zklock is killing all processes itself, because the guardian did not.
         case lastResort
-        /// The lock was kept for as long as `--hold-for` asked.
+        /// The `--hold-for` period has elapsed.
         case heldLongEnough
     }
 
@@ -47,31 +47,32 @@ struct LockedRun {
     var onlooker: Task<Void, Never>?
     var queue: QueueSnapshot?
     var own: NodePath?
-    /// The number of contenders ahead, when the servers last told it.
+    /// The number of contenders ahead, as last reported.
     var ahead: Int?
-    /// Whether the wait depends on an enclosing run, which explains a timeout.
+    /// Whether an enclosing run is blocking the wait. The timeout message mentions this.
     var isWaitingForItself = false
-    /// Whether a log has been told whom this run waits for.
+    /// Whether the one-time "waiting for" message has been printed.
     var isAnnounced = false
-    /// The signal that asked zklock to end, whether or not it could be passed on to a command. No other term follows.
+    /// The termination signal that zklock received, whether or not there was a command to forward it to. Once it is
+    /// set, no further term starts.
     var interruption: Int32?
-    /// Whether the user has interrupted the command while it had the terminal. No other term follows.
+    /// Whether the user interrupted the command while it owned the terminal. If so, no further term starts.
     var isInterruptedAtTerminal = false
     var loss: LossReason?
-    /// Whether the command is being ended, or was asked to end by somebody who wants the lock.
+    /// Whether the command is being stopped, because the lock was either lost or revoked.
     var isStopping = false
     var lastResorts: [TimerThread.ID] = []
     var isLastResort = false
     /// Whether the command is suspended, and zklock with it.
     var isSuspended = false
-    /// How the command has ended, while the lock is kept for longer.
+    /// The command's outcome, saved while the lock is still held for `--hold-for`.
     var kept: RunEnding?
-    /// Whether the time is over, so that the clean-up has to be short.
+    /// Whether a timeout has expired, in which case clean-up has to be quick.
     var isLate = false
 
-    /// Creates the guardian. This has to happen before anything creates threads.
+    /// Forks the guardian. Call this before any other thread is created.
     ///
-    /// - Throws: ``ZklockError`` if no processes or descriptors are left.
+    /// - Throws: ``ZklockError`` if the process or file descriptor limit has been reached.
     init(_ plan: RunPlan, _ command: [[CChar]]) throws(ZklockError) {
         self.plan = plan
         voice = plan.voice
@@ -98,7 +99,7 @@ struct LockedRun {
         return ending
     }
 
-    /// - Returns: How zklock has to end, if everything is over.
+    /// - Returns: The outcome if the run has finished, or `nil` to continue.
     private mutating func handle(_ event: Event) async -> RunEnding? {
         switch event {
         case .connected(let client): connected(client)

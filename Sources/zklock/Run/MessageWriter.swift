@@ -4,27 +4,27 @@ import Logging
 import ToolArguments
 import ZooKeeper
 
-/// Writes to standard error without making anybody wait: a terminal may be stopped (Ctrl-S), and the reader of a pipe
-/// may pause.
+/// Writes to standard error without blocking the caller. A direct write would block if the terminal is stopped (Ctrl-S)
+/// or the reader of a pipe stalls.
 ///
 /// A separate thread does the writing. It exists only while there is something to write.
 final class MessageWriter: Sendable {
-    private enum Piece {
+    private enum Item {
         case text(String)
-        /// A line that the next piece is written over.
+        /// A status line, which the next item overwrites.
         case line(String)
         case action(@Sendable () -> Void)
     }
 
     private struct State {
-        var pending: [Piece] = []
+        var pending: [Item] = []
         var isWriting = false
-        /// Whether there is a line to be written over.
+        /// Whether a status line is currently on the screen.
         var hasLine = false
         var waiting: [Promise<Void>] = []
     }
 
-    /// The number of pieces that are kept while nobody reads. Beyond that, the oldest is dropped.
+    /// The maximum number of items buffered while output is blocked. Beyond that, the oldest item is dropped.
     private static let limit = 1000
 
     private let state = Locked(State())
@@ -34,7 +34,7 @@ final class MessageWriter: Sendable {
     /// Shows `line` in place of the previous one; an empty line clears it.
     func show(_ line: String) { add(.line(line)) }
 
-    /// Runs `body` in its turn. The body may write by itself.
+    /// Runs `body` on the writer thread, in order with the other messages. It may write to standard error directly.
     func perform(_ body: @escaping @Sendable () -> Void) { add(.action(body)) }
 
     /// Waits until everything is written, but no longer than `limit`.
@@ -50,14 +50,14 @@ final class MessageWriter: Sendable {
         TimerThread.shared.cancel(timer)
     }
 
-    private func add(_ piece: Piece) {
+    private func add(_ item: Item) {
         let isFirst = state.withLock { state in
-            if case .line(let line) = piece {
-                // If several lines have not been shown yet, only the last one counts.
+            if case .line(let line) = item {
+                // A new status line replaces one that has not been shown yet.
                 if case .line? = state.pending.last { state.pending.removeLast() }
                 if line.isEmpty, !state.hasLine, state.pending.isEmpty, !state.isWriting { return false }
             }
-            state.pending.append(piece)
+            state.pending.append(item)
             if state.pending.count > Self.limit { state.pending.removeFirst() }
             defer { state.isWriting = true }
             return !state.isWriting
@@ -66,9 +66,9 @@ final class MessageWriter: Sendable {
     }
 
     private func writeAll() {
-        while let (piece, hadLine) = next() {
+        while let (item, hadLine) = next() {
             let clear = hadLine ? "\r\u{1b}[K" : ""
-            switch piece {
+            switch item {
             case .text(let text): Terminal.write(clear + text, to: STDERR_FILENO)
             case .line(let line): Terminal.write(clear + line, to: STDERR_FILENO)
             case .action(let body):
@@ -78,26 +78,26 @@ final class MessageWriter: Sendable {
         }
     }
 
-    /// - Returns: What to write next, and whether there is a line to be written over; `nil` if nothing is left.
-    private func next() -> (Piece, hadLine: Bool)? {
-        let (next, waiting) = state.withLock { state -> ((Piece, Bool)?, [Promise<Void>]) in
+    /// - Returns: The next item and whether a status line has to be cleared first, or `nil` if the buffer is empty.
+    private func next() -> (Item, hadLine: Bool)? {
+        let (next, waiting) = state.withLock { state -> ((Item, Bool)?, [Promise<Void>]) in
             guard !state.pending.isEmpty else {
                 state.isWriting = false
                 defer { state.waiting = [] }
                 return (nil, state.waiting)
             }
-            let piece = state.pending.removeFirst()
+            let item = state.pending.removeFirst()
             let hadLine = state.hasLine
-            if case .line(let line) = piece { state.hasLine = !line.isEmpty } else { state.hasLine = false }
-            return ((piece, hadLine), [])
+            if case .line(let line) = item { state.hasLine = !line.isEmpty } else { state.hasLine = false }
+            return ((item, hadLine), [])
         }
         for promise in waiting { promise.resolve(()) }
         return next
     }
 }
 
-/// Passes log messages to another handler, on the thread that writes messages. The client logs on threads that must not
-/// wait.
+/// Forwards log messages to another handler on the ``MessageWriter`` thread, because the client logs from threads that
+/// must not block.
 struct PatientLogHandler: LogHandler {
     var base: any LogHandler
     let writer: MessageWriter

@@ -1,34 +1,34 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A lock under which this zklock runs itself, according to its environment.
+/// A lock held by an enclosing zklock process, as recorded in this process's environment.
 struct NestedLock: Hashable, Sendable {
     let path: NodePath
-    /// The znode of the zklock that has started this one, directly or not.
+    /// The znode of the zklock process that started this one, directly or indirectly.
     let node: NodePath
 
-    /// Returns `nil` if that is no znode in a queue.
+    /// Returns `nil` if `node` is not a valid znode path with a parent.
     private init?(node: Substring) {
         guard let node = try? NodePath(String(node)), let path = node.parent else { return nil }
         (self.path, self.node) = (path, node)
     }
 
-    /// The variable with the znodes of all locks around, one a line.
+    /// The environment variable that lists the znodes of all enclosing locks, one per line.
     static let variable = "ZKLOCK_NODES"
 
-    /// The locks around this zklock, the outermost first. A zklock of an earlier version leaves only `ZKLOCK_NODE`.
+    /// The enclosing locks, outermost first. Older versions of zklock set only `ZKLOCK_NODE`.
     static let all = [variable, "ZKLOCK_NODE"].compactMap { Environment[$0] }
         .flatMap { $0.split(separator: "\n").compactMap(NestedLock.init) }
         .reduce(into: [NestedLock]()) { if !$0.contains($1) { $0.append($1) } }
 
-    /// The largest number of znodes of one path in ``variable``. Without a limit, a chain of jobs that each start the
-    /// next one in the background would outgrow the environment.
-    private static let mostPerPath = 100
+    /// The maximum number of znodes per lock path in ``variable``. Without a limit, a chain of jobs that each start the
+    /// next one in the background would eventually exceed the size limit of the environment.
+    private static let maximumNodesPerPath = 100
 
-    /// Returns the value of ``variable`` for a command that runs under one more lock.
+    /// Returns the value of ``variable`` for a child command, with `node` appended.
     static func nodes(and node: String) -> String {
         let path = NestedLock(node: node[...])?.path
-        let dropped = Set(all.filter { $0.path == path }.dropLast(mostPerPath - 1))
+        let dropped = Set(all.filter { $0.path == path }.dropLast(maximumNodesPerPath - 1))
         return (all.filter { !dropped.contains($0) }.map(\.node.string) + [node]).joined(separator: "\n")
     }
 
@@ -44,7 +44,7 @@ struct NestedLock: Hashable, Sendable {
     /// process that it started keeps running.
     private static func queue(at path: NodePath, _ client: ZooKeeperClient) async -> NestedQueue? {
         let names = names(at: path)
-        // If something is wrong with the servers, the wait itself reports it.
+        // Ignore server errors here. The acquire call reports them.
         guard !names.isEmpty, let snapshot = try? await client.queue(of: path) else { return nil }
         let queue = NestedQueue(snapshot, enclosing: names)
         return queue.enclosingClaims.isEmpty ? nil : queue
@@ -55,36 +55,36 @@ struct NestedLock: Hashable, Sendable {
         await queue(at: path, client) != nil
     }
 
-    /// Rejects a run that excludes an enclosing run. For a semaphore with several permits, the outcome depends on the
-    /// run's place in the queue; see ``waitsForItself(at:_:grace:claim:)``.
+    /// Rejects a run that conflicts with an enclosing run. For a semaphore with several permits, the outcome depends on
+    /// the run's queue position; see ``detectSelfDeadlock(at:_:grace:claim:)``.
     ///
-    /// - Returns: Whether the run may take the lock only if it is free, since it would wait for itself otherwise.
-    /// - Throws: `LockError.wouldDeadlock` if the run would wait for itself in any case.
+    /// - Returns: `true` if the run may only try the lock without waiting, because waiting could deadlock.
+    /// - Throws: `LockError.wouldDeadlock` if the run is certain to deadlock.
     static func check(_ plan: RunPlan, _ client: ZooKeeperClient) async throws(LockError) -> Bool {
-        // A run that does not wait simply finds the lock taken.
+        // A `--try` run cannot deadlock. It just finds the lock held.
         guard plan.timeout != .zero, let queue = await queue(at: plan.path, client) else { return false }
         switch plan.share {
         case .nobody, .permits(1, _): throw refusal(of: plan)
         case .readers:
             guard queue.enclosingClaims.allSatisfy({ $0 == .read }) else { throw refusal(of: plan) }
-            // A writer that is ahead waits for the reader around. With a timeout, the wait ends in any case.
+            // A writer ahead of us would be waiting for the enclosing reader. Waiting is safe only with a timeout.
             return plan.timeout == nil
-        case .permits(_, let former):
-            // The former number applies until the path is changed.
-            if former == 1, queue.snapshot.permits == 1 { throw refusal(of: plan) }
+        case .permits(_, let previous):
+            // The previous permit count stays in effect until `zklock change` updates the path.
+            if previous == 1, queue.snapshot.permits == 1 { throw refusal(of: plan) }
             return false
         }
     }
 
-    /// How long a wait may depend on an enclosing run before it fails. This allows for a contender that only tries,
-    /// and for an enclosing run that is about to end.
+    /// How long an enclosing run may block a wait before the wait fails. The delay allows for a contender that is only
+    /// trying the lock, and for an enclosing run that is about to exit.
     static let grace = Duration.seconds(1)
 
-    /// Follows the queue at `path` until it is clear whether a wait can end while the enclosing runs hold their locks.
+    /// Watches the queue at `path` to detect a wait that cannot finish while the enclosing runs hold their locks.
     ///
-    /// - Parameter claim: Returns the claim that has to become available.
-    /// - Returns: `true` if the wait cannot end, and still cannot after `grace`. `false` if no enclosing run is in the
-    ///   queue, the queue cannot be read, or the task is cancelled.
+    /// - Parameter claim: Returns the claim that the caller is waiting for.
+    /// - Returns: `true` if the wait is blocked and is still blocked after `grace`. `false` if no enclosing run is in
+    ///   the queue, the queue cannot be read, or the task is cancelled.
     static func waitsForItself(
         at path: NodePath, _ client: ZooKeeperClient, grace: Duration = NestedLock.grace,
         claim: (QueueSnapshot) -> Claim
@@ -99,25 +99,26 @@ struct NestedLock: Hashable, Sendable {
                 if NestedQueue(snapshot, enclosing: names).enclosingClaims.isEmpty { break }
                 guard isBlocked(snapshot) else { continue }
                 try await Task.sleep(for: grace)
-                // Unlike a single request, the sequence outlasts a lost connection.
+                // Read through `queueChanges` because, unlike a single request, it survives a connection loss.
                 var current = client.queueChanges(of: path).makeAsyncIterator()
                 if let snapshot = try await current.next(), isBlocked(snapshot) { return true }
             }
         } catch {
-            // The wait itself reports what is wrong.
+            // The wait itself reports the error.
         }
         return false
     }
 
-    /// The reason why a nested run does not get a permit.
+    /// The message that explains why a nested run cannot get a permit.
     static let lackOfPermits =
-        "this command runs inside another zklock run (ZKLOCK_NODES), and would wait for itself because no permit can "
-        + "be granted until that run ends"
+        "this command is running inside another zklock run (see ZKLOCK_NODES) and would wait for itself, because "
+        + "no permit can be granted until that run exits"
 
     static func refusal(of plan: RunPlan) -> LockError {
         .wouldDeadlock(
             plan.path,
-            "this command already runs under this lock (ZKLOCK_NODES) and would wait for itself: leave out zklock here"
+            "this command is already running under the same lock (see ZKLOCK_NODES) and would wait for itself: "
+                + "remove the inner zklock"
         )
     }
 }

@@ -1,7 +1,7 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A queue as seen by a zklock that runs inside other runs, which keep their locks until it has ended.
+/// A lock queue from the point of view of a nested zklock, whose enclosing runs hold their locks until it exits.
 struct NestedQueue {
     let snapshot: QueueSnapshot
     private let enclosing: Set<Substring>
@@ -18,7 +18,7 @@ struct NestedQueue {
     /// Returns whether `claim` cannot be granted before an enclosing run ends. Because the queue is FIFO, that is also
     /// the case if a waiter ahead depends on an enclosing run.
     ///
-    /// - Parameter session: The session of the contender. If it is not in the queue, all entries are ahead of it.
+    /// - Parameter session: The contender's session. If it has no entry in the queue, all entries count as ahead of it.
     func blocks(_ claim: Claim, of session: Int64?) -> Bool {
         var held: [Claim] = []
         var reserved = 0
@@ -28,7 +28,7 @@ struct NestedQueue {
             case .exclusive, .write: return true
             case .read: return held.contains { $0 != .read }
             case .permits(let count):
-                // On a path that is not a semaphore's, the acquire fails by itself.
+                // If the path is not a semaphore, the acquire call fails with its own error.
                 guard let permits = snapshot.permits else { return false }
                 return held.reduce(reserved + count) { $0 + Self.permits(of: $1) } > permits
             }
@@ -37,7 +37,7 @@ struct NestedQueue {
             if enclosing.contains(entry.node.name) {
                 held.append(entry.claim)
             } else if entry.session == 0, !entry.isHidden, held.isEmpty {
-                // Persistent znodes at the head reserve permits while their number is being reduced.
+                // While the permit count is being reduced, persistent znodes at the head of the queue reserve permits.
                 reserved += Self.permits(of: entry.claim)
             } else if entry.session == session {
                 break

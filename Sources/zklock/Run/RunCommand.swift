@@ -6,36 +6,37 @@ import ZooKeeperLocks
 struct RunCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
-        abstract: "Wait for a lock, run a command while holding it, and exit as the command did.",
+        abstract: "Wait for a lock, run a command while holding it, and exit with the command's status.",
         usage: "zklock run [<options>] <path> -- <command> [<argument> ...]",
         discussion: """
-            Contenders are served in the order in which they ask, across all machines. The command has standard input, \
-            output and error and the terminal to itself. It finds the lock in ZKLOCK_PATH, its znode in ZKLOCK_NODE \
-            and the fencing token in ZKLOCK_TOKEN: a number that rises with every holder.
+            The lock is granted in the order in which it was requested, across all machines. The command has exclusive \
+            use of standard input, output and error, and of the terminal. It receives the lock path in ZKLOCK_PATH, \
+            its znode in ZKLOCK_NODE and the fencing token in ZKLOCK_TOKEN. The fencing token is a number that \
+            increases with each new holder.
 
-            When the lock is lost while the command runs, everything that the command has started is asked to end \
-            (SIGTERM) and killed after --kill-after. Without a connection, that is done before the servers may give \
-            the lock to the next contender. A command that was suspended (Ctrl-Z) for longer than the lock lasts is \
+            If the lock is lost while the command is running, the command and all processes that it started receive \
+            SIGTERM and are killed after --kill-after. If the connection is lost, this happens before the servers can \
+            grant the lock to the next contender. A command that stays suspended (Ctrl-Z) until the lease expires is \
             killed.
 
-            The lock is free when the command exits. Processes that it leaves behind go on without the lock, unless \
-            --wait-for-all keeps it for them. What is left of a command that was killed is ended before the lock is \
-            released.
+            The lock is released when the command exits. Any processes that it leaves behind keep running without the \
+            lock, unless you pass --wait-for-all. If the command was killed by a signal, its remaining processes are \
+            stopped before the lock is released.
 
-            When somebody asks for the lock (`zklock revoke`), the command's process group gets a SIGTERM. The command \
-            keeps the lock until it ends, however long that takes. --signal names another signal, for this and for a \
-            lock that is lost.
+            If another client revokes the lock (`zklock revoke`), the command's process group receives SIGTERM. The \
+            lock stays held until the command exits, however long that takes. Use --signal to send a different signal \
+            on both revocation and loss.
 
-            Ctrl-C stops the script around zklock as well, unless the command handles it and exits by itself.
+            Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
-            A run inside another run of the same lock is refused, since it would wait for itself. With --permits it \
-            takes one more permit. If that permit cannot be granted until an enclosing run ends, a run without \
-            --timeout fails with 125 after a second. When several holders each wait for one more permit, they can \
-            deadlock, which zklock does not detect: set --timeout.
+            A run nested inside another run of the same lock is rejected, because it would deadlock. With --permits, a \
+            nested run acquires an additional permit. If that permit cannot be granted until an enclosing run exits, a \
+            run without --timeout fails with status 125 after one second. Several holders that each wait for an \
+            additional permit can still deadlock. zklock does not detect this, so set --timeout.
 
-            Exit status: that of the command (128 + n if signal n ended it); 124 if the lock was not obtained in time; \
-            123 if it was lost while the command ran, or before it could be started; 125 if zklock itself failed; 126 \
-            if the command cannot be run; 127 if it is not found; 64 for a wrong command line.
+            Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
+            acquired in time; 123 if the lock was lost while the command was running or before it could start; 125 if \
+            zklock itself failed; 126 if the command cannot be run; 127 if it is not found; 64 for a usage error.
 
             Examples:
               zklock run /locks/backup -- ./backup.sh /srv
@@ -49,38 +50,43 @@ struct RunCommand: ParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     @Option(
-        help: .init("Give up after this time in all, and exit with 124.", valueName: "duration"),
+        help: .init(
+            "Exit with 124 if the lock is not acquired within this time, including the time to connect.",
+            valueName: "duration"),
         transform: Duration.init(argument:))
     var timeout: Duration?
 
-    @Flag(name: .customLong("try"), help: "Do not wait for other contenders, and for a server at most 2s.")
+    @Flag(
+        name: .customLong("try"),
+        help: "Exit without waiting if the lock is unavailable. Allows up to 2s to connect to a server.")
     var onlyIfAvailable = false
 
     @Option(
         help: .init(
-            "The exit status if the lock was not obtained in time. With 0, no message is printed either.",
+            "The exit status if the lock is not acquired in time. 0 also suppresses the message.",
             valueName: "number"))
     var conflictExitCode: Int32 = ExitStatus.notObtained.rawValue
 
     @Option(
         help: .init(
-            "Keep the lock at least this long, even if the command ends earlier: for jobs that run once per interval.",
+            "Hold the lock for at least this long, even if the command exits earlier. "
+                + "Useful for jobs that should run once per interval.",
             valueName: "duration"),
         transform: Duration.init(argument:))
     var holdFor: Duration?
 
-    @Flag(help: "Hold the lock together with other contenders that use --shared. One without it holds the lock alone.")
+    @Flag(help: "Share the lock with other contenders that use --shared. Without this flag, the lock is exclusive.")
     var shared = false
 
     @Option(
         help: .init(
-            "Hold one of this many permits. All contenders of the lock have to name the same number.",
+            "Hold one permit of a semaphore with this many permits. All contenders must use the same number.",
             valueName: "number"))
     var permits: Int?
 
     @Option(
         help: .init(
-            "With --permits: the former number, while other programs still name it; see zklock change.",
+            "With --permits, the previous permit count that other clients still use. See zklock change.",
             valueName: "number"))
     var replacing: Int?
 
@@ -88,26 +94,28 @@ struct RunCommand: ParsableCommand {
 
     mutating func validate() throws {
         guard !(onlyIfAvailable && timeout != nil) else {
-            throw ValidationError("--try does not wait: leave out --timeout")
+            throw ValidationError("--try does not wait, so it cannot be combined with --timeout")
         }
         guard (0...255).contains(conflictExitCode) else {
-            throw ValidationError("--conflict-exit-code \(conflictExitCode): choose 0 to 255")
+            throw ValidationError("--conflict-exit-code must be from 0 to 255, but is \(conflictExitCode)")
         }
-        guard !(shared && permits != nil) else { throw ValidationError("--shared or --permits, not both") }
+        guard !(shared && permits != nil) else { throw ValidationError("use either --shared or --permits, not both") }
         if let permits {
             guard (1...99_999_999).contains(permits) else {
-                throw ValidationError("--permits \(permits): choose 1 or more, up to 99999999")
+                throw ValidationError("--permits must be from 1 to 99999999, but is \(permits)")
             }
             guard options.recognize == .curator else {
-                throw ValidationError("--permits: other libraries have no such lock, so leave out --recognize")
+                throw ValidationError(
+                    "other libraries have no compatible semaphore: remove --recognize to use --permits")
             }
         }
         if let replacing {
             guard permits != nil else {
-                throw ValidationError("--replacing names the former number of permits: name the new one with --permits")
+                throw ValidationError(
+                    "--replacing specifies the previous permit count: pass the new count with --permits")
             }
             guard (1...99_999_999).contains(replacing) else {
-                throw ValidationError("--replacing \(replacing): choose 1 or more, up to 99999999")
+                throw ValidationError("--replacing must be from 1 to 99999999, but is \(replacing)")
             }
         }
         try options.validate(with: connection)

@@ -1,28 +1,28 @@
 import Glibc
 
-/// The way in which zklock ends after a run.
+/// How zklock terminates after a run.
 enum RunEnding: Hashable, Sendable {
     case exit(Int32)
-    /// zklock ends by a SIGINT, as a program does that is interrupted. Only then do a shell, a loop and `make` stop,
-    /// too. If `tellingJob` is set, the terminal has sent the signal only to the command, which had the terminal to
-    /// itself, so zklock sends it to the rest of its job.
+    /// zklock terminates by SIGINT, like any interrupted program. A calling shell, loop or `make` stops only in that
+    /// case. `signalsJob` is set if the command owned the terminal and was therefore the only one to receive the
+    /// signal. zklock then sends it to the rest of its job as well.
     case interrupted(tellingJob: Bool)
 
-    /// Ends as the command ended.
+    /// Creates the outcome that mirrors how the command terminated.
     ///
-    /// - Parameter hadTerminal: Whether the command had the terminal to itself until it ended.
+    /// - Parameter hadTerminal: Whether the command was the terminal's foreground group when it exited.
     init(_ status: WaitStatus, hadTerminal: Bool) {
         self = status.endedBy == SIGINT ? .interrupted(tellingJob: hadTerminal) : .exit(status.exitCode)
     }
 
-    /// Ends by a signal that came to zklock. The rest of its job then had it, too, unless it was meant for zklock
-    /// alone.
+    /// Creates the outcome for a signal that zklock received. The signal is not sent to the rest of the job, because
+    /// either the job received it too or it was meant for zklock alone.
     init(signal number: Int32) {
         self = number == SIGINT ? .interrupted(tellingJob: false) : .exit(128 + number)
     }
 
-    /// Ends because the command could not be started, with this `errno`. A lack of processes is not the command's
-    /// fault.
+    /// Creates the outcome for a launch that failed with the given `errno`. Running out of processes or memory counts
+    /// as a failure of zklock, not of the command.
     init(startError code: Int32) {
         self.init([EAGAIN, ENOMEM].contains(code) ? .failed : ExitStatus(startError: code))
     }

@@ -6,15 +6,15 @@ import ZooKeeperLocks
 struct RunPlan: Sendable {
     enum Voice: Sendable { case silent, normal, verbose }
 
-    /// The contenders that may hold the lock together with this one.
+    /// Which other contenders may hold the lock at the same time as this one.
     enum Share: Hashable, Sendable {
         case nobody, readers
-        /// One of this many permits.
+        /// One permit of a semaphore with the given permit count.
         case permits(Int, replacing: Int? = nil)
     }
 
     var path: NodePath
-    /// The longest time to wait; `nil` for no limit. Zero takes the lock only if it is free.
+    /// The maximum time to wait, or `nil` for no limit. With zero, the lock is acquired only if it is free.
     var timeout: Duration?
     var share = Share.nobody
     var naming = ContenderNaming.curator
@@ -22,30 +22,30 @@ struct RunPlan: Sendable {
     var acl: [ACL]
     var conflictExitCode = ExitStatus.notObtained.rawValue
     var killAfter: Duration
-    /// Whether the command line names `killAfter`.
+    /// Whether `killAfter` was specified on the command line.
     var isKillAfterChosen = false
     var ignoresRevocation = false
-    /// The signal that asks the command to end.
+    /// The signal that asks the command to exit.
     var stopSignal = StopSignal.usual
-    /// Whether to keep the lock until everything that the command has started has ended.
+    /// Whether to hold the lock until all processes started by the command have exited.
     var waitsForAll = false
-    /// The shortest time to keep the lock.
+    /// The minimum time to hold the lock.
     var holdFor: Duration?
     var voice: RunVoice
-    /// The program that is run, for messages.
+    /// The name of the program to run, for use in messages.
     var program: String
     var configuration: ZooKeeperClient.Configuration
-    /// Whether the lock is a leadership: a run that has lost it queues again.
+    /// Whether this is `zklock elect`, which rejoins the queue after losing the lock.
     var isElection = false
 
-    /// How long to look for a server. A run that does not wait for others allows time for a second attempt to connect,
-    /// but no more.
+    /// The time limit for connecting to a server. A `--try` run allows just enough time for a second connection
+    /// attempt.
     var connectLimit: Duration {
         guard let timeout else { return .seconds(10) }
         return timeout == .zero ? .seconds(2) : timeout
     }
 
-    /// Returns the message that the command cannot be run.
+    /// Returns the error message for a command that cannot be run.
     func refusal(_ fault: ProgramFault) -> String { "cannot run \(program): \(fault.reason)" }
 
     /// Returns a warning if the servers have raised the session timeout.
@@ -55,21 +55,21 @@ struct RunPlan: Sendable {
         guard granted >= requested + .milliseconds(1) else { return nil }
         let remedy =
             ConnectionOptions.sessionTimeouts.contains(granted * 2)
-            ? "use --session-timeout \(TimeoutCheck.argument(granted * 2))" : "lower their tickTime"
+            ? "use --session-timeout \(TimeoutCheck.argument(granted * 2))" : "lower the servers' tickTime"
         return "the servers raised the session timeout from \(requested.brief) to \(granted.brief), probably their "
             + "minimum of 2 ticks. With less than 4 ticks, two clients can hold \(path) at the same time: \(remedy), "
             + "or check the tick with zklock doctor"
     }
 
-    /// Warns if the lock is meant to be private, but its path exists and gives rights to everybody.
+    /// Warns if `--private` was passed but the lock path already exists with an ACL that grants access to all clients.
     func warnIfPathIsOpen(_ client: ZooKeeperClient) async {
-        // If something is wrong with the servers, the wait itself reports it.
+        // Ignore server errors here. The acquire call reports them.
         guard acl == [.creator], let found = try? await client.acl(of: path).acl,
             found.contains(where: { $0.scheme == ACL.open.scheme })
         else { return }
         voice.error(
-            "\(path): --private does not protect this lock, since its path exists and gives rights to everybody: "
-                + "choose another path, or change its ACL")
+            "\(path): --private does not protect this lock, because its path already exists with an open ACL: "
+                + "choose another path, or change the ACL")
     }
 
     /// Waits for the lock.
@@ -91,17 +91,18 @@ struct RunPlan: Sendable {
         case .readers:
             let lock = try DistributedReadWriteLock(path, client: client, options: options)
             return try await lock.readLock.acquire(timeout: timeout, onPosition: onPosition)
-        case .permits(let permits, let former):
+        case .permits(let permits, let previous):
             let semaphore = try DistributedSemaphore(
-                path, permits: permits, replacing: former ?? permits, client: client, options: options)
+                path, permits: permits, replacing: previous ?? permits, client: client, options: options)
             return try await semaphore.acquire(timeout: timeout, onPosition: onPosition)
         }
     }
 
-    /// Returns the longest time between the request to end and the kill. While all is well, a lease lasts for at least
-    /// a third of the session timeout. What is left of that is the outage that a command survives.
+    /// Returns the maximum time between the stop signal and SIGKILL. On a healthy connection, a lease always has at
+    /// least 1/3 of the session timeout left. Whatever the kill delay leaves of that is the longest outage that a
+    /// command survives.
     static func killShare(of sessionTimeout: Duration) -> Duration { sessionTimeout / 5 }
 
-    /// Returns how long before the end of the lease all processes have to be dead.
+    /// Returns how long before the lease expires all processes must have exited.
     static func margin(of sessionTimeout: Duration) -> Duration { sessionTimeout / 20 }
 }

@@ -4,11 +4,11 @@ import Glibc
 enum StandardDescriptors {
     private static let all = [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO]
 
-    /// Occupies the standard descriptors that were closed when this program was started (`2>&-`). Otherwise the next
-    /// file or socket would get the number, and receive messages that are meant for a person.
+    /// Reserves any standard descriptors that were closed when this process started (`2>&-`). Otherwise the next file
+    /// or socket would reuse the descriptor number and receive messages intended for the user.
     ///
-    /// Writing to these descriptors fails, and a program that is started finds them closed, as they were. Call this
-    /// before anything is opened.
+    /// Writes to a reserved descriptor fail, and child processes still see it as closed. Call this before opening any
+    /// file.
     static func occupyClosed() {
         for descriptor in all where fcntl(descriptor, F_GETFD) < 0 {
             // `open` returns the lowest free descriptor, which is this one.
@@ -16,7 +16,7 @@ enum StandardDescriptors {
         }
     }
 
-    /// Lets go of standard input and output.
+    /// Redirects standard input and output to `/dev/null`.
     static func leave() {
         let null = open("/dev/null", O_RDWR | O_CLOEXEC)
         guard null >= 0 else { return }

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
 
-/// The signal that asks the command to end, as a person names it: `INT`, `SIGINT` or `2`.
+/// The signal that asks the command to exit. On the command line it is written as `INT`, `SIGINT` or `2`.
 struct StopSignal: Hashable, Sendable, ExpressibleByArgument {
     static let usual = StopSignal(number: SIGTERM)
 
@@ -18,7 +18,7 @@ struct StopSignal: Hashable, Sendable, ExpressibleByArgument {
 
     private init(number: Int32) { self.number = number }
 
-    /// As the help text names a default.
+    /// The name that the help text shows for the default value.
     var defaultValueDescription: String { Self.names.first { $0.value == number }?.key ?? String(number) }
 
     init?(argument: String) {

@@ -3,12 +3,12 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The nightly jobs in `examples/zklock`, as they stand there.
+/// Runs the nightly job commands from the files in `examples/zklock`.
 @Suite(.patient) struct ZklockExampleTests {
     private static let directory =
         #filePath.split(separator: "/").dropLast(4).reduce("") { "\($0)/\($1)" } + "/examples/zklock"
 
-    /// The command of the line in `file` that uses the lock, for a program and an interval of this test.
+    /// Extracts the zklock command from `file`, replacing the program and the interval with shell variables.
     private static func nightly(_ file: String, _ zklock: Zklock) throws -> String {
         let lines = try String(contentsOfFile: "\(directory)/\(file)", encoding: .utf8).split(separator: "\n")
         let line = try #require(lines.first { $0.contains(" run ") && $0.contains("/locks/report") })
@@ -19,11 +19,11 @@ import ZooKeeperLocks
     }
 
     @Test(arguments: ["crontab", "report.service"], ["bash", "dash"])
-    func oneMachineDoesItAndFailuresAreHeardOf(file: String, shell: String) async throws {
+    func nightlyJobRunsOnceAndReportsConnectionFailure(file: String, shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let nightly = try Self.nightly(file, zklock)
-            // The report is done at once; the second machine is late.
+            // The report finishes immediately, and the second machine starts after that.
             let both = """
                 REPORT='echo done' HOLD=10s
                 \(nightly) &
@@ -35,10 +35,10 @@ import ZooKeeperLocks
             #expect(ended.error == "", "\(ended.error)")
             #expect(ended.output.split(separator: "\n").sorted() == ["done", "first: 0", "late: 0"], "\(ended.output)")
         }
-        // Then nobody did it, and somebody should know.
-        let nobody = try Zklock(.quiet("127.0.0.1:1"))
-        let unheard = try await Shell.run(shell, "REPORT=true HOLD=1s; " + Self.nightly(file, nobody), nobody)
-        #expect(unheard.status == 125)
-        #expect(unheard.error != "")
+        // Without a server, no machine runs the job, so the failure must be reported.
+        let noServer = try Zklock(.quiet("127.0.0.1:1"))
+        let failed = try await Shell.run(shell, "REPORT=true HOLD=1s; " + Self.nightly(file, noServer), noServer)
+        #expect(failed.status == 125)
+        #expect(failed.error != "")
     }
 }

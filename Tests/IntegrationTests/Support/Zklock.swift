@@ -6,11 +6,11 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Runs the command as a shell script would.
+/// Runs the built `zklock` executable, as a shell script would.
 struct Zklock: Sendable {
     let path: String
     let servers: String
-    /// For scripts that call the command as `"$ZKLOCK"`.
+    /// The environment for scripts that invoke zklock as `"$ZKLOCK"`.
     var environment: [String] { ["ZKLOCK_SERVERS=\(servers)", "ZKLOCK=\(path)"] }
 
     init(_ configuration: ZooKeeperClient.Configuration) throws {
@@ -19,26 +19,26 @@ struct Zklock: Sendable {
     }
 
     struct Ended: Sendable {
-        /// As shells have it.
+        /// The exit status as a shell reports it, which is 128 + n for signal n.
         var status: Int32
         var output: String
         var error: String
         var elapsed: Duration
     }
 
-    /// Runs it to its end.
+    /// Runs zklock and waits for it to exit.
     func run(_ arguments: [String]) async throws -> Ended {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(
             .name("env"), arguments: Arguments(["ZKLOCK_SERVERS=\(servers)", path] + arguments), input: .none,
             output: .string(limit: 10_000_000), error: .string(limit: 1_000_000))
         return Ended(
-            status: result.terminationStatus.asInShells, output: result.standardOutput, error: result.standardError,
+            status: result.terminationStatus.shellStatus, output: result.standardOutput, error: result.standardError,
             elapsed: .now - start)
     }
 
-    /// Runs it to its end, and again while no server was in time for it: whoever only tries gives them two seconds, and on a busy machine learns
-    /// nothing about the lock in these.
+    /// Runs zklock, retrying if it could not connect in time. `--try` allows only two seconds to connect, which may not
+    /// be enough on a busy machine.
     func runUntilServed(_ arguments: [String]) async throws -> Ended {
         for _ in 1...5 {
             let ended = try await run(arguments)
@@ -47,15 +47,15 @@ struct Zklock: Sendable {
         return try await run(arguments)
     }
 
-    /// What is done with its process id, once, when it or its command has said something.
+    /// A callback that is invoked once, with zklock's process ID, when zklock or its command prints a given text.
     typealias Reaction = @Sendable (pid_t) async throws -> Void
 
-    /// Runs `body` with its process id once `ready` appears on standard output, and then waits for its end.
+    /// Runs zklock, calls `body` with its process ID once `ready` appears on standard output, and waits for it to exit.
     func run(_ arguments: [String], whenReady body: @escaping Reaction) async throws -> Ended {
         try await run(arguments, onOutput: ["ready": body])
     }
 
-    /// Reacts to the first line with each of these texts, and then waits for its end.
+    /// Runs zklock, calls each reaction on the first line that contains its key, and waits for zklock to exit.
     func run(
         _ arguments: [String], onOutput: [String: Reaction] = [:], onError: [String: Reaction] = [:]
     ) async throws -> Ended {
@@ -64,7 +64,7 @@ struct Zklock: Sendable {
             .name("env"), arguments: Arguments(["ZKLOCK_SERVERS=\(servers)", path] + arguments), input: .none,
             output: .sequence, error: .sequence
         ) { execution in
-            // `env` has become zklock.
+            // `env` execs zklock, so the process ID is the same.
             let pid = execution.processIdentifier.value
             let error = execution.standardError
             let errors = Task { try await Self.read(error.strings(), of: pid, onError) }
@@ -72,7 +72,7 @@ struct Zklock: Sendable {
             return (output, try await errors.value)
         }
         return Ended(
-            status: result.terminationStatus.asInShells, output: result.closureResult.0, error: result.closureResult.1,
+            status: result.terminationStatus.shellStatus, output: result.closureResult.0, error: result.closureResult.1,
             elapsed: .now - start)
     }
 
@@ -83,15 +83,15 @@ struct Zklock: Sendable {
         var text = ""
         for try await line in lines {
             text += line + "\n"
-            for (said, body) in pending where line.contains(said) {
-                pending[said] = nil
+            for (key, body) in pending where line.contains(key) {
+                pending[key] = nil
                 try await body(pid)
             }
         }
         return text
     }
 
-    /// The first queue at `/x` that is as it should be.
+    /// Waits for the first snapshot of the `/x` queue that satisfies `condition`.
     static func queue(
         _ client: ZooKeeperClient, where condition: (QueueSnapshot) -> Bool
     ) async throws -> QueueSnapshot {
@@ -99,16 +99,16 @@ struct Zklock: Sendable {
         throw CancellationError()
     }
 
-    /// The process between it and its command, also before there is a command.
+    /// Returns the process ID of zklock's guardian, which exists even before the command starts.
     static func guardian(of pid: pid_t) throws -> pid_t {
         let processes = try FileManager.default.contentsOfDirectory(atPath: "/proc").compactMap { pid_t($0) }
-        // Others may end meanwhile.
+        // Ignore errors, because other processes may exit during the scan.
         return try #require(processes.first { (try? StubbornCommand.parent(of: $0)) == pid }, "no child of \(pid)")
     }
 }
 
 extension TerminationStatus {
-    fileprivate var asInShells: Int32 {
+    fileprivate var shellStatus: Int32 {
         switch self {
         case .exited(let code): Int32(code)
         case .signaled(let signal): 128 + Int32(signal)
@@ -116,7 +116,7 @@ extension TerminationStatus {
     }
 }
 
-/// A directory for a test, removed afterwards.
+/// Runs `body` with a temporary directory, which is removed afterwards.
 func withDirectory<R>(
     isolation: isolated (any Actor)? = #isolation, _ body: (String) async throws -> sending R
 ) async throws -> sending R {
@@ -132,7 +132,7 @@ func withDirectory<R>(
     }
 }
 
-/// A command that says that it runs, and goes on until it is told to end.
+/// A command that prints "ready" and then runs until ``finish()`` is called.
 struct PatientCommand {
     private let file: String
 
@@ -145,8 +145,8 @@ struct PatientCommand {
     }
 }
 
-/// A command that is hard to get rid of: it and what it starts ignore SIGTERM, one of them has a session of its own, one has lost its
-/// parent. Each writes its process id.
+/// A command that is hard to stop. It and its descendants all ignore SIGTERM, one descendant is in a new session, and
+/// another is an orphan. Each process writes its process ID to a file.
 enum StubbornCommand {
     static let roles = ["command", "child", "session", "orphan"]
 
@@ -186,17 +186,17 @@ enum StubbornCommand {
         return stat[end...].dropFirst(2).first != "Z"
     }
 
-    /// When the last of them was gone; there is nobody who would tell, so this looks every millisecond, on a thread that does not wait for
-    /// other tests.
+    /// Waits for all `processes` to exit and returns when the last one did. There is no notification for this, so it
+    /// polls every millisecond on a dedicated thread that other tests cannot delay.
     static func untilGone(_ processes: [pid_t], atMost limit: Duration = .seconds(30)) async throws
         -> ContinuousClock.Instant
     {
         let end = ContinuousClock.now + limit
-        let gone = Promise<ContinuousClock.Instant?>()
+        let exitTime = Promise<ContinuousClock.Instant?>()
         DetachedThread.start("until-gone") {
             while processes.contains(where: isAlive), .now < end { usleep(1000) }
-            gone.resolve(.now < end ? .now : nil)
+            exitTime.resolve(.now < end ? .now : nil)
         }
-        return try #require(await gone.value(), "still there: \(processes.filter(isAlive))")
+        return try #require(await exitTime.value(), "still running: \(processes.filter(isAlive))")
     }
 }

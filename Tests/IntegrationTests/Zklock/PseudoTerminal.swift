@@ -3,19 +3,20 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-/// A terminal with a shell in it, that a test types into: a real pseudo-terminal, with the kernel's job control.
+/// A real pseudo-terminal that runs a shell, so that tests can type into it and exercise the kernel's job control.
 final class PseudoTerminal: Sendable {
     private let master: Int32
-    /// Closed at the end, which ends the reader.
-    private let ending: Int32
+    /// Closed during teardown to stop the reader thread.
+    private let stopSocket: Int32
     private let shell: pid_t
     private let output: Recorder<String>
     private let chunks: AsyncStream<Void>
-    private let feed: AsyncStream<Void>.Continuation
+    private let continuation: AsyncStream<Void>.Continuation
 
-    /// Runs `body` while bash runs in a terminal, as the leader of a session, and shows its prompt. Everything in it is gone afterwards.
+    /// Starts bash as the session leader of a new terminal, waits for its prompt and runs `body`. The terminal and its
+    /// processes are torn down afterwards.
     ///
-    /// - Parameter environment: in addition to that of ``Zklock/environment``.
+    /// - Parameter environment: Variables to set in addition to ``Zklock/environment``.
     static func with<R>(
         _ zklock: Zklock, environment: [String] = [], isolation: isolated (any Actor)? = #isolation,
         _ body: (PseudoTerminal) async throws -> sending R
@@ -51,7 +52,7 @@ final class PseudoTerminal: Sendable {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
-        // Whoever leads a session and has no terminal gets the first one it opens.
+        // The first terminal that a session leader opens becomes its controlling terminal.
         posix_spawn_file_actions_addopen(&actions, 0, name, O_RDWR, 0)
         posix_spawn_file_actions_adddup2(&actions, 0, 1)
         posix_spawn_file_actions_adddup2(&actions, 0, 2)
@@ -71,45 +72,47 @@ final class PseudoTerminal: Sendable {
         self.shell = shell
         let output = Recorder<String>()
         self.output = output
-        let (chunks, feed) = AsyncStream.makeStream(of: Void.self)
+        let (chunks, continuation) = AsyncStream.makeStream(of: Void.self)
         self.chunks = chunks
-        var ending: [Int32] = [-1, -1]
-        let paired = socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ending)
+        var stopSocket: [Int32] = [-1, -1]
+        let paired = socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &stopSocket)
         try #require(paired == 0)
-        self.ending = ending[1]
-        Reader(master: master, ending: ending[0], feed: feed) { text in output.append(text) }.start()
-        self.feed = feed
+        self.stopSocket = stopSocket[1]
+        Reader(master: master, stopSocket: stopSocket[0], continuation: continuation) { text in output.append(text) }
+            .start()
+        self.continuation = continuation
     }
 
     private static func copies(_ texts: [String]) -> [UnsafeMutablePointer<CChar>?] { texts.map { strdup($0) } }
 
-    /// Reads what is shown, on a thread of its own, and closes the terminal in the end. Nobody else may do that: the thread would go on to
-    /// read from whatever gets the number of the descriptor next, and take away what others wait for.
+    /// Reads the terminal's output on a dedicated thread and closes the terminal when it finishes. No other thread may
+    /// close it, because this thread could then read from a reused descriptor number and consume data meant for another
+    /// test.
     private struct Reader: Sendable {
         let master: Int32
-        /// One end of a pair; the other one is closed to end the thread.
-        let ending: Int32
-        let feed: AsyncStream<Void>.Continuation
+        /// One end of a socket pair. Closing the other end stops the thread.
+        let stopSocket: Int32
+        let continuation: AsyncStream<Void>.Continuation
         let add: @Sendable (String) -> Void
 
         func start() {
             DetachedThread.start("terminal") {
                 while let text = next() {
                     add(text)
-                    feed.yield()
+                    continuation.yield()
                 }
-                feed.finish()
-                // The shell may have ended by itself.
-                var end = pollfd(fd: ending, events: Int16(POLLIN), revents: 0)
+                continuation.finish()
+                // The shell may have exited by itself, so wait for the teardown before closing the descriptors.
+                var end = pollfd(fd: stopSocket, events: Int16(POLLIN), revents: 0)
                 while poll(&end, 1, -1) < 0, errno == EINTR {}
                 close(master)
-                close(ending)
+                close(stopSocket)
             }
         }
 
-        /// What is shown next; `nil` at the end.
+        /// Returns the next chunk of output, or `nil` at the end.
         private func next() -> String? {
-            var sources = [master, ending].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
+            var sources = [master, stopSocket].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
             while poll(&sources, nfds_t(sources.count), -1) < 0 {
                 guard errno == EINTR else { return nil }
             }
@@ -120,7 +123,7 @@ final class PseudoTerminal: Sendable {
         }
     }
 
-    /// Everything that was shown so far.
+    /// All output so far.
     var text: String { output.all.joined() }
 
     func type(_ text: String) {
@@ -130,30 +133,30 @@ final class PseudoTerminal: Sendable {
 
     func enter(_ line: String) { type(line + "\n") }
 
-    /// Waits until `text` has been shown `count` times. What is typed is shown as well.
+    /// Waits until `text` has appeared `count` times. Typed input is echoed, so it counts too.
     func shows(_ text: String, times count: Int = 1, sourceLocation: SourceLocation = #_sourceLocation) async throws {
         try await shows(sourceLocation: sourceLocation) {
             $0.split(separator: text, omittingEmptySubsequences: false).count > count
         }
     }
 
-    /// Waits until everything that was shown so far `isEnough`.
-    func shows(sourceLocation: SourceLocation = #_sourceLocation, _ isEnough: (String) -> Bool) async throws {
+    /// Waits until the output so far satisfies `predicate`.
+    func shows(sourceLocation: SourceLocation = #_sourceLocation, _ predicate: (String) -> Bool) async throws {
         let deadline = ContinuousClock.now + .seconds(20)
-        let timer = TimerThread.shared.schedule(at: deadline) { [feed] in feed.yield() }
+        let timer = TimerThread.shared.schedule(at: deadline) { [continuation] in continuation.yield() }
         defer { TimerThread.shared.cancel(timer) }
         var iterator = chunks.makeAsyncIterator()
-        while !isEnough(text) {
+        while !predicate(text) {
             try #require(ContinuousClock.now < deadline, "\(self.text)", sourceLocation: sourceLocation)
             let chunk: Void? = await iterator.next()
             try #require(chunk != nil, "\(self.text)", sourceLocation: sourceLocation)
         }
     }
 
-    /// As the end of the line does: whoever is left is told by the kernel.
+    /// Simulates a terminal hang-up. The kernel signals any remaining processes.
     private func end() {
         kill(shell, SIGKILL)
         waitpid(shell, nil, 0)
-        close(ending)
+        close(stopSocket)
     }
 }

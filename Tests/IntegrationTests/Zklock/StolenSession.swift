@@ -2,19 +2,20 @@ import Glibc
 import Testing
 import ZooKeeper
 
-/// Ends a session at the server behind the back of whoever has it, in another process: the only way to see an expiry that comes earlier
-/// than the client expects it.
+/// Closes another process's session on the server without that process's knowledge. This is the only way to test a
+/// session that expires earlier than the client expects.
 ///
-/// The password of a session is no secret: servers compute it from the session's number (`ZooKeeperServer.generatePasswd`).
+/// The session password can be computed, because servers derive it from the session ID
+/// (`ZooKeeperServer.generatePasswd`).
 enum StolenSession {
-    /// Returns when there is no such session.
+    /// Closes the session, and returns once it no longer exists.
     static func end(_ session: Int64, at server: String) async throws {
         let parts = server.prefix { $0 != "/" }.split(separator: ":")
         let port = try #require(in_port_t(parts.last ?? ""))
-        let answer = Promise<Bool>()
-        // Whoever has the session may take it back in the middle of this.
-        DetachedThread.start("thief") { answer.resolve((0..<50).contains { _ in end(session, port) }) }
-        let isClosed = await answer.value()
+        let result = Promise<Bool>()
+        // Retry, because the owner may reconnect and take the session back part-way through.
+        DetachedThread.start("thief") { result.resolve((0..<50).contains { _ in end(session, port) }) }
+        let isClosed = await result.value()
         try #require(isClosed, "the server did not close session \(session)")
     }
 
@@ -36,13 +37,13 @@ enum StolenSession {
             bytes(Int32(0)) + bytes(Int64(0)) + bytes(Int32(10_000)) + bytes(session) + bytes(Int32(16))
             + password(session) + [0]
         guard send(hello, descriptor), let reply = receive(descriptor), reply.count >= 16 else { return false }
-        // That is how a server says that there is no such session any more.
+        // A session ID of zero in the response means that the session no longer exists.
         if reply[8..<16].elementsEqual(bytes(Int64(0))) { return true }
-        // A number of its own, and `closeSession`.
+        // Send `closeSession` (opcode -11) with xid 1.
         return send(bytes(Int32(1)) + bytes(Int32(-11)), descriptor) && receive(descriptor) != nil
     }
 
-    /// The bytes that `java.util.Random` gives.
+    /// Computes the session password by reproducing the output of `java.util.Random`.
     static func password(_ session: Int64) -> [UInt8] {
         let mask: UInt64 = (1 << 48) - 1
         var seed = (UInt64(bitPattern: session ^ 0xB341_5C00) ^ 0x5_DEEC_E66D) & mask

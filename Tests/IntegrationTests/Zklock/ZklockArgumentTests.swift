@@ -3,11 +3,11 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What `zklock` takes from its command line and its environment, as scripts and people write them.
+/// How `zklock` parses its command line and environment variables.
 @Suite(.weighty) struct ZklockArgumentTests {
-    @Test(arguments: ["bash", "dash"]) func tenThousandArgumentsTakeNoTime(shell: String) async throws {
+    @Test(arguments: ["bash", "dash"]) func tenThousandArgumentsAreParsedQuickly(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
-            // Seconds of processor time, after which the kernel ends it.
+            // `ulimit -t` makes the kernel kill zklock after 4 seconds of CPU time.
             let script = """
                 ulimit -t 4
                 "$ZKLOCK" run /x -- sh -c 'echo $# "$1" "$2"' sh --help -- $(seq 9998)
@@ -18,10 +18,10 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func whatIsWrongIsSaidAsWithoutACommand() async throws {
+    @Test func usageErrorsAndHelpIgnoreTheTrailingCommand() async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         for (arguments, text) in [
-            (["run", "x", "--", "true", "--help"], "'x' is no path"),
+            (["run", "x", "--", "true", "--help"], "'x' is not a valid"),
             (["run", "/x", "--"], "expected argument '-- <command> ...'"),
             (["elect", "--try", "/x", "--", "true"], "--try"), (["run", "--", "/x", "--", "true"], "path"),
             (["ls", "--servers", "zk1"], "--servers: missing port"),
@@ -36,7 +36,7 @@ import ZooKeeperLocks
         #expect(version.status == 0 && version.output.hasPrefix("zklock ") && version.output.contains("."))
     }
 
-    @Test func serversAreFoundAsPeopleWriteThem() async throws {
+    @Test func serverListVariantsAreAccepted() async throws {
         try await SharedServer.withRoot { configuration in
             let (servers, root) = (configuration.servers.prefix { $0 != "/" }, configuration.servers.drop { $0 != "/" })
             for written in [
@@ -51,7 +51,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func anAuthFileNamesTheSameUserHoweverItIsSaved() async throws {
+    @Test func authFileYieldsTheSameUserInEveryFormat() async throws {
         try await SharedServer.withRoot { configuration in
             try await withDirectory { directory in
                 let zklock = try Zklock(configuration)
@@ -71,11 +71,12 @@ import ZooKeeperLocks
                 let run = ["run", "--private", "--auth-file", clean, "/x", "--"] + command.arguments
                 let ended = try await zklock.run(run) { _ in
                     for file in saved {
-                        // Another user may not even see that it is held.
-                        let friend = try await zklock.runUntilServed([
+                        // Status 124 proves that this is the same user. Another user could not even see that the lock
+                        // is held.
+                        let sameUser = try await zklock.runUntilServed([
                             "run", "--try", "--auth-file", file, "/x", "--", "true",
                         ])
-                        #expect(friend.status == 124, "\(file): \(friend.error)")
+                        #expect(sameUser.status == 124, "\(file): \(sameUser.error)")
                     }
                     let unclear = try await zklock.run(["run", "--try", "--auth-file", codePage, "/x", "--", "true"])
                     #expect(unclear.status == 64 && unclear.error.contains("save it as UTF-8"), "\(unclear.error)")
@@ -86,7 +87,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func aServerThatIsAwayIsToldOfOnce() async throws {
+    @Test func unreachableServerIsLoggedOnce() async throws {
         let ended = try await Zklock(.quiet("127.0.0.1:1")).run(["run", "-v", "--timeout", "3s", "/x", "--", "true"])
         #expect(ended.status == 125)
         let refusals = ended.error.split(separator: "\n").filter { $0 == "zklock: 127.0.0.1:1: Connection refused" }
@@ -94,7 +95,7 @@ import ZooKeeperLocks
         #expect(!ended.error.contains("retcode"), "\(ended.error)")
     }
 
-    @Test func aPrivateRunWarnsOfAnOpenPath() async throws {
+    @Test func privateRunWarnsAboutAnOpenACL() async throws {
         try await SharedServer.withRoot { configuration in
             let script = """
                 export ZKLOCK_AUTH=me:secret
@@ -107,10 +108,10 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func aKillAfterThatTheServersCutIsReported() async throws {
+    @Test func killAfterReducedByTheNegotiatedTimeoutIsReported() async throws {
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run(["run", "--kill-after", "20s", "/x", "--", "true"])
-            #expect(ended.status == 0 && ended.error.contains("--kill-after is cut to 6"), "\(ended.error)")
+            #expect(ended.status == 0 && ended.error.contains("--kill-after was reduced to 6"), "\(ended.error)")
         }
     }
 }

@@ -14,21 +14,21 @@ import ZooKeeperTestKit
         var grantsPerSecond: Int?
     }
 
-    @Test func theBenchMeasuresAndLeavesNothing() async throws {
+    @Test func benchReportsLatenciesAndDeletesItsZnodes() async throws {
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run(["bench", "--duration", "200ms", "--sessions", "3"])
             #expect(ended.status == 0, "\(ended.error)")
             #expect(ended.output.contains("write a znode: p50 "), "\(ended.output)")
-            #expect(ended.output.contains("take and release a free lock: p50 "), "\(ended.output)")
+            #expect(ended.output.contains("acquire and release a free lock: p50 "), "\(ended.output)")
             #expect(ended.output.contains(" writes, expected 2"), "\(ended.output)")
-            #expect(ended.output.contains("hand over, 3 sessions: p50 "), "\(ended.output)")
-            #expect(!ended.output.contains("at once"), "the servers are loaded only on request")
+            #expect(ended.output.contains("handover, 3 sessions: p50 "), "\(ended.output)")
+            #expect(!ended.output.contains("concurrent"), "the load test must run only with --capacity")
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(.root) }
             #expect(left == [])
         }
     }
 
-    @Test func theCapacityIsToldInClients() async throws {
+    @Test func capacityIsReportedAsAClientCount() async throws {
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration)
                 .run(["bench", "--duration", "500ms", "--capacity", "--json", "--session-timeout", "6s"])
@@ -38,7 +38,7 @@ import ZooKeeperTestKit
             }
             try #require(lines.map(\.event) == ["write", "freeLock", "handOver", "reads", "writes"])
             #expect(lines.prefix(3).allSatisfy { $0.p50Ms ?? 0 > 0 })
-            // With this session timeout, a client makes one request a second.
+            // With this session timeout, each client sends one request per second.
             for line in lines.suffix(2) {
                 #expect(line.sessionTimeoutMs == 6000 && line.perSecond > 0 && line.clients == line.perSecond)
             }
@@ -48,7 +48,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTerminalShowsProgressAndAnInterruptLeavesNothing() async throws {
+    @Test func benchShowsProgressAndCleansUpAfterCtrlC() async throws {
         try await SharedServer.withRoot { configuration in
             try await PseudoTerminal.with(Zklock(configuration)) { terminal in
                 terminal.enter("\"$ZKLOCK\" bench --duration 10m")

@@ -7,9 +7,10 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Nobody reads what zklock says, and it does what it has to all the same.
+/// zklock keeps working when its output is blocked or closed.
 @Suite(.weighty) struct ZklockBlockedTests {
-    /// Ctrl-S in a terminal in which zklock waits for `/x`, and something to say for it.
+    /// Starts zklock waiting for `/x` in a terminal, stops the terminal with Ctrl-S, and causes zklock to write to it
+    /// before running `body`.
     private func inStoppedTerminal(
         _ body: @Sendable @escaping (ZooKeeperClient, Lease, pid_t) async throws -> Void
     ) async throws {
@@ -23,14 +24,14 @@ import ZooKeeperTestKit
                     let queue = try await Zklock.queue(client) { $0.entries.count == 2 }
                     let pid = try #require(queue.waiting.first?.owner?.pid)
                     terminal.type("\u{13}")
-                    // Somebody comes and goes: that is shown, or would be.
+                    // Make another contender join and leave, which triggers a status line update.
                     try await ZooKeeperClient.with(configuration) { other in
                         let waiter = Task { try await other.lock("/x").acquire() }
                         _ = try await Zklock.queue(client) { $0.entries.count == 3 }
                         waiter.cancel()
                         _ = try await Zklock.queue(client) { $0.entries.count == 2 }
                     }
-                    // The clock of the waiting line has moved on as well by then, and is written.
+                    // Wait until the once-a-second update of the status line has also been attempted.
                     try await Task.sleep(for: .milliseconds(1200))
                     try await within(.seconds(15)) { try await body(client, lease, pid) }
                 }
@@ -38,15 +39,15 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aStoppedTerminalDoesNotKeepTheCommandFromItsTurn() async throws {
+    @Test func commandRunsWhileTheTerminalIsStopped() async throws {
         try await inStoppedTerminal { client, lease, _ in
             await lease.release()
-            // It has run, and is through.
+            // An empty queue shows that the command ran and exited.
             _ = try await Zklock.queue(client) { $0.entries.isEmpty }
         }
     }
 
-    @Test func aStoppedTerminalDoesNotKeepASignalFromTheWait() async throws {
+    @Test func signalEndsTheWaitWhileTheTerminalIsStopped() async throws {
         try await inStoppedTerminal { client, lease, pid in
             kill(pid, SIGTERM)
             _ = try await StubbornCommand.untilGone([pid], atMost: .seconds(10))
@@ -55,7 +56,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aStoppedTerminalDoesNotKeepARequestFromTheCommand() async throws {
+    @Test func revocationReachesTheCommandWhileTheTerminalIsStopped() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await PseudoTerminal.with(zklock) { terminal in
@@ -68,13 +69,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A pager that pauses: the pipe is full before zklock has said anything.
-    @Test func aFullPipeKeepsNobodyFromAnything() async throws {
+    /// Simulates a paused pager. The pipe is already full before zklock writes its first message.
+    @Test func fullStandardErrorPipeDoesNotBlockTheRun() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let script = """
                 exec {pipe}<> <(:)
-                # Up to the last byte, in a way that does not wait for more room.
+                # Fill the pipe completely, using non-blocking writes.
                 perl -e 'use Fcntl; fcntl(STDOUT, F_SETFL, O_WRONLY | O_NONBLOCK); 1 while syswrite(STDOUT, "x" x 4096); 1 while syswrite(STDOUT, "x"); fcntl(STDOUT, F_SETFL, O_WRONLY)' >&$pipe
                 "$ZKLOCK" run -v /x -- echo ran 2>&$pipe
                 echo $?
@@ -84,9 +85,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The next file that is opened would get that number, and the message.
+    /// If descriptor 2 were left closed, the next file opened would reuse it and receive the messages.
     @Test(arguments: ["bash", "dash"])
-    func withoutStandardErrorMessagesGoNowhere(shell: String) async throws {
+    func messagesAreDiscardedIfStandardErrorIsClosed(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let script = """

@@ -1,9 +1,9 @@
 import Testing
 import ZooKeeper
 
-/// The Tab key, in a bash that has the completions of `zklock`.
+/// Tab completion in bash with zklock's completion script loaded.
 @Suite(.weighty) struct ZklockCompletionTests {
-    @Test func whatFollowsTheTwoDashesIsCompletedAsIfItStoodAlone() async throws {
+    @Test func argumentsAfterDoubleDashAreCompletedAsACommand() async throws {
         try await SharedServer.withRoot { configuration in
             try await withDirectory { directory in
                 let zklock = try Zklock(configuration)
@@ -13,13 +13,13 @@ import ZooKeeper
                         "PATH=\"$BIN:$PATH\"; cd \"$DIR\"; eval \"$(zklock --generate-completion-script bash)\"")
                     terminal.enter("echo 'echo \"in-a-file $1\"' > some-script; chmod +x some-script; echo re\"\"ady")
                     try await terminal.shows("ready")
-                    // A file, and another one as its argument.
+                    // Completes a file as the command, and again as its argument.
                     terminal.enter("zklock run /x -- ./some-s\t some-s\t")
                     try await terminal.shows("in-a-file some-script")
-                    // A command of the PATH.
+                    // Completes a command on the PATH.
                     terminal.enter("zklock run /x -- leader-ele\t --help")
                     try await terminal.shows("USAGE: leader-election")
-                    // The options are still known, and a path of ZooKeeper is no file.
+                    // zklock's own options are still completed, and the ZooKeeper path is not treated as a file.
                     terminal.enter("zklock run --conflict-exit-c\t 7 /x -- echo co\"\"mplete")
                     try await terminal.shows("complete")
                     terminal.enter("zklock run --auth-file some-s\t /x -- true")

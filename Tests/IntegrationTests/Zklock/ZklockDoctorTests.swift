@@ -66,7 +66,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func requiredAuthenticationIsNamed() async throws {
+    @Test func requiredAuthenticationIsReported() async throws {
         var configuration = TestServer.Configuration()
         configuration.jvmOptions = ["-Dzookeeper.enforce.auth.enabled=true", "-Dzookeeper.enforce.auth.schemes=digest"]
         try await TestServer.with(configuration) { server in
@@ -82,7 +82,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func minimumTimeoutOfTwoHoursIsNamed() async throws {
+    @Test func minimumTimeoutOfTwoHoursIsReported() async throws {
         var configuration = TestServer.Configuration()
         configuration.additionalSettings = ["minSessionTimeout": "7200000", "maxSessionTimeout": "7200000"]
         try await TestServer.with(configuration) { server in
@@ -92,7 +92,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func localSessionsAndAReadOnlyMemberAreNamed() async throws {
+    @Test func localSessionsAndAReadOnlyMemberAreReported() async throws {
         var configuration = TestEnsemble.Configuration()
         configuration.member.jvmOptions = ["-Dreadonlymode.enabled=true"]
         configuration.member.additionalSettings = ["localSessionsEnabled": "true"]
@@ -103,13 +103,13 @@ import ZooKeeperTestKit
 
             let member = try #require(try await ensemble.followers().first)
             try await ensemble.leader().kill()
-            // A server does not announce a change of its mode.
+            // Poll, because a server does not send a notification when its mode changes.
             try await within(.seconds(60)) {
                 while (try? await member.fourLetterWord("srvr"))?.contains("Mode: read-only") != true {
                     try await Task.sleep(for: .milliseconds(50))
                 }
             }
-            // The rest of the check would only wait for a connection.
+            // Stop doctor early, because its remaining checks would only wait for a connection.
             let alone = try await Zklock(.quiet(member.connectString)).run(
                 ["doctor"], onOutput: ["is read-only": { kill($0, SIGTERM) }])
             #expect(alone.output.contains("BAD  \(member.connectString) is read-only"), "\(alone.output)")

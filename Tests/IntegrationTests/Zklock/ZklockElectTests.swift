@@ -6,9 +6,9 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// `zklock elect`: a command that runs while its candidate is in office.
+/// `zklock elect`, which runs a command while it is the leader.
 @Suite(.weighty) struct ZklockElectTests {
-    /// Says so, with the number of the term, until there is a file of that name.
+    /// A command that prints "ready" and its term number, then runs until `file` exists and exits with 7.
     private static func service(until file: String) -> [String] {
         ["sh", "-c", "echo ready $ZKLOCK_TOKEN; while [ ! -e '\(file)' ]; do sleep 0.02; done; exit 7"]
     }
@@ -17,7 +17,7 @@ import ZooKeeperTestKit
         #expect(FileManager.default.createFile(atPath: file, contents: Data()))
     }
 
-    /// Through in the second term: says "again" and exits with 3.
+    /// A command that ignores SIGTERM in the first term. In the second term it prints "again" and exits with 3.
     private static func stubbornInTheFirstTerm(_ directory: String) -> [String] {
         let script = """
             cd '\(directory)'
@@ -32,7 +32,7 @@ import ZooKeeperTestKit
         ended.output.split(separator: "\n").compactMap { $0.split(separator: " ").last.flatMap { Int64($0) } }
     }
 
-    @Test func whoLosesTheOfficeRunsForItAgainBehindTheOthers() async throws {
+    @Test func deposedLeaderRejoinsAtTheBackOfTheQueue() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -48,7 +48,7 @@ import ZooKeeperTestKit
                             other in
                             let queue = try await Zklock.queue(client) { $0.entries.count == 2 }
                             #expect(queue.entries.map { $0.owner?.label } == ["second", "first"])
-                            // It passes that on to its command, which ends by it; so does the candidacy.
+                            // zklock forwards the signal, which terminates the command and ends the candidacy.
                             kill(other, SIGTERM)
                             _ = try await Zklock.queue(client) { $0.entries.map { $0.owner?.label } == ["first"] }
                             Self.finish(end)
@@ -62,14 +62,14 @@ import ZooKeeperTestKit
                 let terms = Self.terms(ended)
                 #expect(terms.count == 2 && terms[0] < terms[1], "\(ended.output)")
                 #expect(
-                    ended.error.contains("the lock is lost") && ended.error.contains("elected again"), "\(ended.error)")
+                    ended.error.contains("lost the lock") && ended.error.contains("elected again"), "\(ended.error)")
             }
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(NodePath("/x")) }
             #expect(left == [])
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(50))) func nobodyIsInOfficeWithoutTheServersAndSomebodyIsWithThem()
+    @Test(.allowsForLateness(of: .milliseconds(50))) func leaderStopsDuringAnOutageAndIsReelectedAfterwards()
         async throws
     {
         try await TestServer.with { server in
@@ -83,9 +83,9 @@ import ZooKeeperTestKit
                     let processes = try StubbornCommand.processes(directory)
                     let start = ContinuousClock.now
                     try server.pause()
-                    let gone = try await StubbornCommand.untilGone(processes) - start
-                    print("server paused: the leader's processes gone after \(gone), session timeout 6 s")
-                    #expect(gone < .seconds(6))
+                    let exitDelay = try await StubbornCommand.untilGone(processes) - start
+                    print("server paused: the leader's processes exited after \(exitDelay), session timeout 6 s")
+                    #expect(exitDelay < .seconds(6))
                     begun.append(1)
                     try server.resume()
                 }
@@ -96,7 +96,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aGuardianThatIsStoppedDoesNotEndTheCandidacy() async throws {
+    @Test func stoppedGuardianDoesNotEndTheCandidacy() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -117,7 +117,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoGivesUpTheOfficeOnRequestRunsForItAgain() async throws {
+    @Test func revokedLeaderRejoinsTheElection() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -137,7 +137,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aCandidateThatIsAskedToEndLeavesNothing() async throws {
+    @Test func terminatedCandidateDeletesItsZnode() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -154,13 +154,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoIsAskedToEndWhileLosingTheOfficeDoesNotRunAgain() async throws {
+    @Test func sigtermDuringALossEndsTheCandidacy() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 try await withDirectory { directory in
                     let ended = try await zklock.run(
-                        ["elect", "--kill-after", "6s", "/x", "--"] + Self.endsWhenAskedTwice(directory),
+                        ["elect", "--kill-after", "6s", "/x", "--"] + Self.exitsOnSecondSignal(directory),
                         onOutput: [
                             "ready": { _ in
                                 let leader = try #require(try await client.queue(of: NodePath("/x")).holder)
@@ -175,9 +175,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// In the first term it ends with 5 at the second request, and says when it has got the first one; in the second it is through, and
-    /// exits with 3.
-    private static func endsWhenAskedTwice(_ directory: String) -> [String] {
+    /// In the first term, this command prints a line for each SIGTERM and exits with 5 after the second one. In the
+    /// second term it immediately exits with 3.
+    private static func exitsOnSecondSignal(_ directory: String) -> [String] {
         let script = """
             cd '\(directory)'
             [ -e second ] && { echo again; exit 3; }
@@ -191,13 +191,13 @@ import ZooKeeperTestKit
         return ["bash", "-c", script]
     }
 
-    @Test func whoIsAskedToEndAndThenLosesTheOfficeDoesNotRunAgain() async throws {
+    @Test func sigtermBeforeALossEndsTheCandidacy() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 try await withDirectory { directory in
                     let ended = try await zklock.run(
-                        ["elect", "/x", "--"] + Self.endsWhenAskedTwice(directory),
+                        ["elect", "/x", "--"] + Self.exitsOnSecondSignal(directory),
                         onOutput: [
                             "ready": { kill($0, SIGTERM) },
                             "asked 1": { _ in
@@ -206,7 +206,7 @@ import ZooKeeperTestKit
                             },
                         ])
                     #expect(ended.status == 123, "\(ended.output) \(ended.error)")
-                    #expect(ended.error.contains("the lock is lost"), "\(ended.error)")
+                    #expect(ended.error.contains("lost the lock"), "\(ended.error)")
                     #expect(!ended.error.contains("elected again"), "\(ended.error)")
                 }
                 try await expectNobodyLeft(at: NodePath("/x"), client)
@@ -214,13 +214,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoIsAskedToEndAndThenToGiveUpTheOfficeDoesNotRunAgain() async throws {
+    @Test func sigtermBeforeARevocationEndsTheCandidacy() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 try await withDirectory { directory in
                     let ended = try await zklock.run(
-                        ["elect", "/x", "--"] + Self.endsWhenAskedTwice(directory),
+                        ["elect", "/x", "--"] + Self.exitsOnSecondSignal(directory),
                         onOutput: [
                             "ready": { kill($0, SIGTERM) },
                             "asked 1": { _ in
@@ -228,9 +228,9 @@ import ZooKeeperTestKit
                                 #expect(revoked.status == 0, "\(revoked.error)")
                             },
                         ])
-                    // It ended by itself, in office to the end.
+                    // The command exited by itself while it was still the leader.
                     #expect(ended.status == 5, "\(ended.output) \(ended.error)")
-                    #expect(ended.error.contains("asked to give up"), "\(ended.error)")
+                    #expect(ended.error.contains("asked to release"), "\(ended.error)")
                     #expect(!ended.error.contains("elected again"), "\(ended.error)")
                 }
                 try await expectNobodyLeft(at: NodePath("/x"), client)
@@ -238,9 +238,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The loss is known before the guardian can say so.
+    /// zklock detects the loss before the stopped guardian can report it.
     @Test(arguments: [SIGHUP, SIGTERM])
-    func whoIsAskedToEndBeforeAStoppedGuardianTellsOfTheLossDoesNotRunAgain(signal: Int32) async throws {
+    func signalBeforeAStoppedGuardianReportsTheLossEndsTheCandidacy(signal: Int32) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -252,7 +252,7 @@ import ZooKeeperTestKit
                         kill(try Zklock.guardian(of: pid), SIGSTOP)
                         let leader = try #require(try await client.queue(of: NodePath("/x")).holder)
                         try await client.delete(leader.node)
-                        // Well after the loss was noticed, well before the guardian is woken.
+                        // Signal well after zklock has detected the loss, but well before it resumes the guardian.
                         try await Task.sleep(for: .seconds(2))
                         kill(pid, signal)
                         _ = try await StubbornCommand.untilGone(processes)

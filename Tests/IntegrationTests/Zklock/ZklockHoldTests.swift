@@ -6,10 +6,10 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// For how long a lock is held, who asks the command to end and how, and what a log learns.
+/// How long the lock is held, how the command is signalled, and what zklock logs while it waits.
 @Suite(.patient) struct ZklockHoldTests {
     @Test(arguments: [("true", 0), ("exit 7", 7)] as [(String, Int32)])
-    func theLockIsKeptForLongerThanTheCommandRuns(command: String, status: Int32) async throws {
+    func holdForKeepsTheLockAfterTheCommandExits(command: String, status: Int32) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let ended = try await zklock.run(["run", "--hold-for", "2s", "/x", "--", "sh", "-c", command])
@@ -18,14 +18,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// On all machines: once in this interval.
-    @Test func anotherMachineFindsTheLockTakenAfterTheCommandHasEnded() async throws {
+    /// This is what makes a job run only once per interval across all machines.
+    @Test func tryFailsDuringHoldFor() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let ended = try await zklock.run(
                 ["run", "-v", "--hold-for", "5m", "/x", "--", "true"],
                 onError: [
-                    "kept for another": { pid in
+                    "holding the lock for another": { pid in
                         let other = try await zklock.runUntilServed(["run", "--try", "/x", "--", "echo", "no"])
                         #expect(other.status == 124 && other.output == "", "\(other.error)")
                         kill(pid, SIGTERM)
@@ -36,12 +36,12 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: [(SIGTERM, 7), (SIGINT, 130)] as [(Int32, Int32)])
-    func aSignalEndsTheTimeThatTheLockIsKept(signal: Int32, status: Int32) async throws {
+    func signalEndsHoldForAndReleasesTheLock(signal: Int32, status: Int32) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let ended = try await zklock.run(
                 ["run", "-v", "--hold-for", "5m", "/x", "--", "sh", "-c", "exit 7"],
-                onError: ["kept for another": { pid in kill(pid, signal) }])
+                onError: ["holding the lock for another": { pid in kill(pid, signal) }])
             #expect(ended.status == status, "\(ended.error)")
             #expect(ended.elapsed < .seconds(20))
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(NodePath("/x")) }
@@ -49,8 +49,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whoever reads what the command writes does not wait for the lock.
-    @Test func aPipeEndsWithTheCommandWhileTheLockIsKept() async throws {
+    /// A reader of the command's output sees EOF without waiting for the lock to be released.
+    @Test func outputPipeClosesDuringHoldFor() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let script = """
@@ -74,12 +74,12 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: [false, true])
-    func theLockIsHeldForTheCommandAloneOrForAllThatItStarted(waits: Bool) async throws {
+    func lockIsHeldForBackgroundProcessesOnlyWithWaitForAll(waits: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
                 let end = "\(directory)/end"
-                // It ends with the directory, whatever becomes of the test.
+                // The background process exits when the directory is deleted, even if the test fails.
                 let command =
                     "(setsid sh -c 'while [ -d \(directory) ] && ! [ -e \(end) ]; do sleep 0.02; done' > /dev/null 2>&1 &); echo ready; exit 5"
                 let options = waits ? ["--wait-for-all"] : []
@@ -103,7 +103,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoWaitsForItselfIsRefusedAtOnce() async throws {
+    @Test func nestedRunThatWouldDeadlockIsRejected() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             for between in ["", "\"$ZKLOCK\" run /y -- "] {
@@ -115,11 +115,11 @@ import ZooKeeperTestKit
             let others = """
                 "$ZKLOCK" run /x -- "$ZKLOCK" run /y -- echo another
                 "$ZKLOCK" run --shared /x -- "$ZKLOCK" run --shared /x -- echo shared
-                # Whoever only tries gives the servers two seconds, which on a busy machine may be too few.
+                # --try allows two seconds to connect, which may not be enough on a busy machine.
                 for attempt in 1 2 3 4 5; do
                     "$ZKLOCK" run /x -- "$ZKLOCK" run --try /x -- echo no; status=$?; [ $status = 125 ] || break
                 done; echo $status
-                # Under a lock that is over, and of other servers.
+                # The environment refers to a lock that was released, or that is on other servers.
                 ZKLOCK_PATH=/x ZKLOCK_NODE=/x/_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000001 "$ZKLOCK" run /x -- echo later
                 """
             let allowed = try await Shell.run("bash", others, zklock)
@@ -127,8 +127,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The writer waits for the reader around, and the reader inside would wait for the writer.
-    @Test func aReaderInsideAReaderDoesNotWaitForAWriter() async throws {
+    /// The writer waits for the outer reader, so the inner reader would deadlock if it waited for the writer.
+    @Test func nestedReaderBehindAWriterIsRejected() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -152,9 +152,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Readers do not prove their session while they wait, so little of its lease is left when their turn comes.
+    /// Readers do not send heartbeats while they wait, so little of the lease may be left when the lock is granted.
     @Test(.allowsForLateness(of: .milliseconds(200)), arguments: [6.63, 7.63, 7.88, 8.13])
-    func aCommandThatBeginsLateIsNotAskedToEnd(seconds: Double) async throws {
+    func commandGrantedAfterALongWaitIsNotStopped(seconds: Double) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -171,7 +171,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: [("INT", "INT"), ("SIGUSR1", "USR1"), ("1", "HUP"), ("term", "TERM")])
-    func theCommandIsAskedToEndByTheSignalOfItsChoice(name: String, trap: String) async throws {
+    func customStopSignalIsSentOnRevocationAndLoss(name: String, trap: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let script = "trap 'echo got \(trap); exit 3' \(trap); echo ready; while :; do sleep 0.02; done"
@@ -187,7 +187,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aLogLearnsOnceForWhomItIsWaitedFor() async throws {
+    @Test func waiterLogsTheHolderOnce() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -207,7 +207,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoWaitsInFrontOfATerminalLearnsThatTheConnectionIsGone() async throws {
+    @Test func statusLineShowsConnectionLoss() async throws {
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
             let zklock = try Zklock(configuration)
@@ -219,7 +219,8 @@ import ZooKeeperTestKit
                     try server.pause()
                     try await terminal.shows("no connection to")
                     try server.resume()
-                    try await terminal.shows("ahead, held by", times: terminal.text.occurrences("ahead, held by"))
+                    try await terminal.shows(
+                        "ahead, held by", times: terminal.text.nextOccurrenceCount("ahead, held by"))
                     await lease.release()
                     try await terminal.shows("ran")
                 }
@@ -227,13 +228,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aChangeUnderALockOnItsPathIsRefused() async throws {
+    @Test func changeInsideARunOnTheSamePathIsRejected() async throws {
         try await SharedServer.withRoot { configuration in
             let script = """
                 "$ZKLOCK" change --stripes 2 /x
                 "$ZKLOCK" run /x -- "$ZKLOCK" change --stripes 3 /x; echo $?
                 "$ZKLOCK" run /other -- "$ZKLOCK" change --stripes 3 /x; echo $?
-                # The number is right already, so nothing is waited for.
+                # The count already matches, so the change does not wait.
                 "$ZKLOCK" run /x -- "$ZKLOCK" change --stripes 3 /x; echo $?
                 "$ZKLOCK" run --permits 2 /y -- "$ZKLOCK" change --permits 2 /y; echo $?
                 "$ZKLOCK" run --permits 2 /y -- "$ZKLOCK" change --permits 3 /y; echo $?
@@ -243,7 +244,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aNestedRunIsRefusedWhileTheFormerSinglePermitApplies() async throws {
+    @Test func nestedRunIsRejectedWhileThePreviousSinglePermitApplies() async throws {
         try await SharedServer.withRoot { configuration in
             let run = "\"$ZKLOCK\" run --timeout 30s --permits 3 --replacing 1 /x --"
             let script = """
@@ -258,8 +259,8 @@ import ZooKeeperTestKit
 }
 
 extension String {
-    /// How often `text` will have been there with the next time.
-    fileprivate func occurrences(_ text: String) -> Int {
+    /// Returns the number of occurrences of `text` plus one, which is the count to wait for to see the next one.
+    fileprivate func nextOccurrenceCount(_ text: String) -> Int {
         split(separator: text, omittingEmptySubsequences: false).count
     }
 }

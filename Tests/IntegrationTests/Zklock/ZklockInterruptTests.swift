@@ -6,27 +6,28 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Ctrl-C while a script, a loop or `make` runs `zklock run`: the whole of it stops, as with any other program.
+/// Pressing Ctrl-C while a script, a loop or `make` is running `zklock run` stops the caller too, as with any other
+/// program.
 @Suite(.weighty) struct ZklockInterruptTests {
-    private static let begins = "\"$ZKLOCK\" run /x -- sh -c 'echo begun; exec sleep 60'"
+    private static let longRun = "\"$ZKLOCK\" run /x -- sh -c 'echo begun; exec sleep 60'"
 
-    /// Runs `script` by `shell` in a terminal, and types Ctrl-C when `sign` is shown.
+    /// Runs `script` with `shell` in a terminal, and presses Ctrl-C when `marker` appears.
     ///
-    /// - Returns: what was shown in the end, with the status that the terminal's shell saw.
+    /// - Returns: All terminal output, including the exit status that the interactive shell saw.
     private func interrupt(
-        _ shell: String, _ script: String, when sign: String, _ configuration: ZooKeeperClient.Configuration
+        _ shell: String, _ script: String, when marker: String, _ configuration: ZooKeeperClient.Configuration
     ) async throws -> String {
         let zklock = try Zklock(configuration)
         return try await withDirectory { directory in
-            // In a file, so that what is typed does not look like what is answered.
+            // Put the script in a file, so that echoed input is not mistaken for its output.
             let file = "\(directory)/script"
             #expect(FileManager.default.createFile(atPath: file, contents: Data(script.utf8)))
             return try await PseudoTerminal.with(zklock, environment: ["DIRECTORY=\(directory)"]) { terminal in
                 terminal.enter("\(shell) \(file)")
-                try await terminal.shows(sign)
+                try await terminal.shows(marker)
                 terminal.type("\u{3}")
                 terminal.enter("echo status $?, fin\"\"ished")
-                // With the comma: `make` may tell of "unfinished jobs".
+                // Include the comma, because `make` may print "unfinished jobs".
                 try await terminal.shows(", finished")
                 return terminal.text
             }
@@ -34,56 +35,57 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: ["bash", "dash"])
-    func theScriptStopsWithTheCommand(shell: String) async throws {
+    func ctrlCDuringTheCommandStopsTheScript(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
-            let text = try await interrupt(shell, "\(Self.begins)\necho went on\n", when: "begun", configuration)
-            #expect(!text.contains("went on") && text.contains("status 130, finished"), "\(text)")
+            let text = try await interrupt(shell, "\(Self.longRun)\necho continued\n", when: "begun", configuration)
+            #expect(!text.contains("continued") && text.contains("status 130, finished"), "\(text)")
         }
     }
 
     @Test(arguments: ["bash", "dash"])
-    func aLoopDoesNotGoRoundAgain(shell: String) async throws {
+    func ctrlCStopsAShellLoop(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
-            let loop = "for n in 1 2; do \(Self.begins); echo went on; done\n"
+            let loop = "for n in 1 2; do \(Self.longRun); echo continued; done\n"
             let text = try await interrupt(shell, loop, when: "begun", configuration)
-            #expect(!text.contains("went on") && text.contains("status 130, finished"), "\(text)")
+            #expect(!text.contains("continued") && text.contains("status 130, finished"), "\(text)")
         }
     }
 
     @Test(arguments: ["bash", "dash"])
-    func theScriptStopsWithTheWait(shell: String) async throws {
+    func ctrlCDuringTheWaitStopsTheScript(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
-                let script = "\"$ZKLOCK\" run /x -- true\necho went on\n"
+                let script = "\"$ZKLOCK\" run /x -- true\necho continued\n"
                 let text = try await interrupt(shell, script, when: "1 ahead", configuration)
-                #expect(!text.contains("went on") && text.contains("status 130, finished"), "\(text)")
+                #expect(!text.contains("continued") && text.contains("status 130, finished"), "\(text)")
                 #expect(try await client.children(lease.path).count == 1)
                 await lease.release()
             }
         }
     }
 
-    /// The command has ended, and what it has started ignores Ctrl-C, as everything does that a shell has put into the background.
+    /// The command has exited, and the process that it started ignores Ctrl-C, as all background processes of a shell
+    /// script do.
     @Test(arguments: ["bash", "dash"])
-    func theScriptStopsWithWhatIsLeftOfTheCommand(shell: String) async throws {
+    func ctrlCDuringWaitForAllStopsTheScript(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
-            let script = "\"$ZKLOCK\" run -v --wait-for-all /x -- sh -c 'sleep 60 &'\necho went on\n"
-            let text = try await interrupt(shell, script, when: "is waited for", configuration)
-            #expect(!text.contains("went on") && text.contains("status 130, finished"), "\(text)")
+            let script = "\"$ZKLOCK\" run -v --wait-for-all /x -- sh -c 'sleep 60 &'\necho continued\n"
+            let text = try await interrupt(shell, script, when: "waiting for the processes", configuration)
+            #expect(!text.contains("continued") && text.contains("status 130, finished"), "\(text)")
         }
     }
 
-    @Test func aLockThatIsKeptForAWhileIsLetGoWithTheCommand() async throws {
+    @Test func ctrlCDuringTheCommandSkipsHoldFor() async throws {
         try await SharedServer.withRoot { configuration in
-            let script = "\"$ZKLOCK\" run --hold-for 1h /x -- sh -c 'echo begun; exec sleep 60'\necho went on\n"
+            let script = "\"$ZKLOCK\" run --hold-for 1h /x -- sh -c 'echo begun; exec sleep 60'\necho continued\n"
             let text = try await interrupt("bash", script, when: "begun", configuration)
-            #expect(text.contains("status 130") && !text.contains("went on"), "\(text)")
+            #expect(text.contains("status 130") && !text.contains("continued"), "\(text)")
         }
     }
 
-    /// It waits for all permits, and whoever comes later waits for it.
-    @Test func aChangeOfPermitsLeavesTheQueue() async throws {
+    /// A change waits for all permits, so a leftover znode would block every later contender.
+    @Test func interruptedPermitChangeLeavesTheQueue() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.semaphore("/x", permits: 2).acquire()
@@ -100,22 +102,22 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The signal is the same, and nobody has typed anything.
-    @Test func theScriptGoesOnWhenSomebodyAsksForTheLock() async throws {
+    /// The command receives SIGINT here too, but from a revocation instead of the keyboard.
+    @Test func sigintFromARevocationDoesNotStopTheScript() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await PseudoTerminal.with(zklock) { terminal in
                 let run = "\"$ZKLOCK\" run --signal INT /x -- sh -c 'echo be\"\"gun; exec sleep 60'"
-                terminal.enter("bash -c '\(run.replacing("'", with: "'\\''")); echo went\"\" on'")
+                terminal.enter("bash -c '\(run.replacing("'", with: "'\\''")); echo contin\"\"ued'")
                 try await terminal.shows("begun")
                 let revoked = try await zklock.run(["revoke", "/x"])
                 #expect(revoked.status == 0, "\(revoked.error)")
-                try await terminal.shows("went on")
+                try await terminal.shows("continued")
             }
         }
     }
 
-    @Test func makeDeletesWhatIsHalfDone() async throws {
+    @Test func ctrlCLetsMakeDeleteThePartialTarget() async throws {
         try await SharedServer.withRoot { configuration in
             let script = """
                 cd "$DIRECTORY"
@@ -129,38 +131,39 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Who is interrupted, and ends in its own way, has dealt with it.
+    /// If the command handles SIGINT and exits normally, the interrupt counts as handled.
     @Test(arguments: ["bash", "dash"])
-    func aCommandThatDealsWithItLetsTheScriptGoOn(shell: String) async throws {
+    func ctrlCHandledByTheCommandDoesNotStopTheScript(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             let script = """
                 "$ZKLOCK" run /x -- bash -c 'trap "exit 4" INT; echo begun; while :; do sleep 0.02; done'
-                echo "went on with $?"
+                echo "continued with $?"
                 """
             let text = try await interrupt(shell, script, when: "begun", configuration)
-            #expect(text.contains("went on with 4"), "\(text)")
+            #expect(text.contains("continued with 4"), "\(text)")
         }
     }
 
-    /// Not sent by a terminal, but to zklock alone: whoever has started it is not to be hit.
-    @Test func aSignalForZklockAloneIsNotPassedOnToOthers() async throws {
+    /// A SIGINT sent only to zklock, not by the terminal, must not reach the process that started zklock.
+    @Test func sigintSentOnlyToZklockDoesNotReachItsCaller() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
-            // Its parent is the guardian, and the parent of that is zklock. Perl, as dash may keep the signal until its next command has ended.
+            // The command's parent is the guardian, whose parent is zklock. Use Perl, because dash may defer the signal
+            // until its next command has finished.
             let script = """
                 "$ZKLOCK" run /x -- perl -e 'kill INT => 0 + `ps -o ppid= ${\\getppid}`; sleep 60'
-                echo $?; echo went on
+                echo $?; echo continued
                 """
             let ended = try await Shell.run("bash", script, zklock)
-            #expect(ended.output == "130\nwent on\n", "\(ended.output) \(ended.error)")
+            #expect(ended.output == "130\ncontinued\n", "\(ended.output) \(ended.error)")
         }
     }
 
-    @Test func aTerminalThatTheCommandLeftRawIsPutBack() async throws {
+    @Test func terminalSettingsAreRestoredAfterTheCommandIsKilled() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await PseudoTerminal.with(zklock) { terminal in
-                // The inner shell does not look after the terminal, as an interactive one would.
+                // Unlike an interactive shell, the inner shell does not restore the terminal settings itself.
                 terminal.enter(
                     "sh -c '\"$ZKLOCK\" run /x -- sh -c \"stty raw -echo; kill -TERM \\$\\$\"; echo status $?.; stty -a'"
                 )

@@ -2,9 +2,10 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What others write of themselves is shown, and steers nobody's terminal.
+/// Labels from other clients are displayed without letting their control characters reach the terminal.
 @Suite(.weighty) struct ZklockLabelTests {
-    /// Sets the title of a window, changes colours by a code of one byte, and turns what follows around.
+    /// Contains a sequence that sets the window title, a colour change with a single-byte CSI, and a right-to-left
+    /// override.
     private static let label = "nightly \u{1B}]0;owned\u{7}\u{9B}31m\u{202E}日本"
     private static let plain = "(nightly ?]0;owned??31m?日本)"
 
@@ -24,7 +25,7 @@ import ZooKeeperLocks
         !["\u{1B}]", "\u{7}", "\u{9B}", "\u{202E}"].contains { text.unicodeScalars.contains($0.unicodeScalars) }
     }
 
-    @Test func tablesAndMessagesArePlain() async throws {
+    @Test func tablesAndMessagesReplaceControlCharacters() async throws {
         try await withHolder { zklock in
             let script = """
                 "$ZKLOCK" ls /x; "$ZKLOCK" ls; "$ZKLOCK" watch /x | head -n 1
@@ -39,7 +40,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func programsGetTheLabelAsItIs() async throws {
+    @Test func jsonOutputEscapesTheLabelLosslessly() async throws {
         try await withHolder { zklock in
             let line = try await zklock.run(["ls", "/x", "--json"])
             #expect(isPlain(line.output))
@@ -47,7 +48,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func theWaitingLineIsPlain() async throws {
+    @Test func terminalOutputReplacesControlCharacters() async throws {
         try await withHolder { zklock in
             try await PseudoTerminal.with(zklock, environment: ["LC_ALL=C.UTF-8"]) { terminal in
                 terminal.enter("\"$ZKLOCK\" run /x -- true")

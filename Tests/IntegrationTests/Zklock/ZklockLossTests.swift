@@ -7,62 +7,63 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What becomes of the command when the lock is lost, or zklock is. The command and what it starts do their best to survive.
+/// What happens to the command when the lock is lost or zklock dies. The command and its child processes try to
+/// survive.
 @Suite(.weighty, .allowsForLateness(of: .milliseconds(50))) struct ZklockLossTests {
     private func run(
         _ options: [String], _ zklock: Zklock, _ directory: String,
-        then harm: @Sendable @escaping (pid_t, [pid_t]) async throws -> Void
-    ) async throws -> (ended: Zklock.Ended, gone: Duration) {
-        let gone = Recorder<Duration>()
+        then injectFault: @Sendable @escaping (pid_t, [pid_t]) async throws -> Void
+    ) async throws -> (ended: Zklock.Ended, exitDelay: Duration) {
+        let exitDelay = Recorder<Duration>()
         let ended = try await zklock.run(["run"] + options + ["/x", "--"] + StubbornCommand.arguments(directory)) {
             pid in
             let processes = try StubbornCommand.processes(directory)
             #expect(processes.allSatisfy(StubbornCommand.isAlive))
             let start = ContinuousClock.now
-            try await harm(pid, processes)
-            gone.append(try await StubbornCommand.untilGone(processes) - start)
+            try await injectFault(pid, processes)
+            exitDelay.append(try await StubbornCommand.untilGone(processes) - start)
         }
-        return (ended, try #require(gone.all.first, "\(ended.output) \(ended.error)"))
+        return (ended, try #require(exitDelay.all.first, "\(ended.output) \(ended.error)"))
     }
 
-    @Test func everybodyIsGoneBeforeTheLeaseEndsWithoutAServer() async throws {
+    @Test func allProcessesExitBeforeTheLeaseExpiresWhenTheServerPauses() async throws {
         try await TestServer.with { server in
             let zklock = try Zklock(.quiet(server.connectString))
             try await withDirectory { directory in
                 let timeout = Duration.seconds(6)
-                let (ended, gone) = try await run(
+                let (ended, exitDelay) = try await run(
                     ["--session-timeout", "6s", "--kill-after", "1s"], zklock, directory
                 ) { _, _ in try server.pause() }
                 print(
-                    "server paused: everybody gone after \(gone), session timeout \(timeout); zklock after \(ended.elapsed)"
+                    "server paused: all processes exited after \(exitDelay), session timeout \(timeout); zklock after \(ended.elapsed)"
                 )
                 #expect(ended.status == 123, "\(ended.error)")
-                // The servers heard from the session when it began, which was before the pause.
-                #expect(gone < timeout)
+                // The session began before the pause, so its lease cannot last a full timeout beyond it.
+                #expect(exitDelay < timeout)
                 try server.resume()
             }
         }
     }
 
-    @Test func aBrokenLockEndsTheCommand() async throws {
+    @Test func breakingTheLockStopsTheCommand() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 try await withDirectory { directory in
-                    let (ended, gone) = try await run(["--kill-after", "1s"], zklock, directory) { _, _ in
+                    let (ended, exitDelay) = try await run(["--kill-after", "1s"], zklock, directory) { _, _ in
                         let holder = try #require(try await client.queue(of: NodePath("/x")).holder)
                         try await client.delete(holder.node)
                     }
-                    print("node deleted: everybody gone after \(gone)")
+                    print("node deleted: all processes exited after \(exitDelay)")
                     #expect(ended.status == 123)
                     #expect(ended.error.contains("nodeDeleted"), "\(ended.error)")
-                    #expect(gone > .milliseconds(900) && gone < .seconds(3))
+                    #expect(exitDelay > .milliseconds(900) && exitDelay < .seconds(3))
                 }
             }
         }
     }
 
-    @Test func theRequestToEndComesSoon() async throws {
+    @Test func stopSignalArrivesPromptlyAfterTheZnodeIsDeleted() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -73,9 +74,9 @@ import ZooKeeperTestKit
                     try await client.delete(holder.node)
                     deleted.append(Self.now)
                 }
-                let told = try #require(
+                let signalledAt = try #require(
                     ended.output.split(separator: "\n").last.flatMap { Int64($0) }, "\(ended.output)")
-                let delay = Duration.nanoseconds(told - (try #require(deleted.all.last)))
+                let delay = Duration.nanoseconds(signalledAt - (try #require(deleted.all.last)))
                 print("TERM reached the command \(delay) after the deletion")
                 #expect(delay < .milliseconds(200))
                 #expect(ended.status == 123)
@@ -83,18 +84,18 @@ import ZooKeeperTestKit
         }
     }
 
-    /// In nanoseconds since 1970, as the shell has it.
+    /// The current time in nanoseconds since 1970, comparable with the output of `date +%s%N`.
     private static var now: Int64 {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
     }
 
-    @Test func aSessionThatTheServersHaveEndedEndsTheCommand() async throws {
+    @Test func sessionClosedByTheServerStopsTheCommand() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                let (ended, gone) = try await run(
+                let (ended, exitDelay) = try await run(
                     ["--session-timeout", "10s", "--kill-after", "500ms", "-v"], zklock, directory
                 ) { _, _ in
                     let holder = try await ZooKeeperClient.with(configuration) { client in
@@ -102,33 +103,34 @@ import ZooKeeperTestKit
                     }
                     try await StolenSession.end(try #require(holder).session, at: configuration.servers)
                 }
-                print("session ended: everybody gone after \(gone)")
+                print("session ended: all processes exited after \(exitDelay)")
                 #expect(ended.status == 123, "\(ended.error)")
                 #expect(ended.error.contains("sessionExpired") || ended.error.contains("nodeDeleted"), "\(ended.error)")
-                // A server that ends a session in the middle of a request forgets that, and whom to tell; the client then notices the
-                // silence. That is before the 10 s of the session are over, in any case.
-                #expect(gone < .seconds(10), "\(ended.error)")
+                // If the server closes a session in the middle of a request, it drops the request without notifying the
+                // client. The client then detects the lack of responses, which still happens within the 10 s session
+                // timeout.
+                #expect(exitDelay < .seconds(10), "\(ended.error)")
             }
         }
     }
 
-    @Test func theCommandDiesWithZklock() async throws {
+    @Test func killingZklockKillsTheCommand() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                let (ended, gone) = try await run([], zklock, directory) { pid, _ in kill(pid, SIGKILL) }
-                print("zklock killed: everybody gone after \(gone)")
+                let (ended, exitDelay) = try await run([], zklock, directory) { pid, _ in kill(pid, SIGKILL) }
+                print("zklock killed: all processes exited after \(exitDelay)")
                 #expect(ended.status == 137)
-                #expect(gone < .seconds(1))
+                #expect(exitDelay < .seconds(1))
             }
         }
     }
 
-    @Test func whatIsLeftOfACommandThatWasKilledEndsWithIt() async throws {
+    @Test func descendantsOfAKilledCommandExitBeforeTheNextGrant() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                let (ended, gone) = try await run(["--kill-after", "300ms"], zklock, directory) { _, processes in
+                let (ended, exitDelay) = try await run(["--kill-after", "300ms"], zklock, directory) { _, processes in
                     kill(processes[0], SIGKILL)
                     try await ZooKeeperClient.with(configuration) { client in
                         let next = try await client.lock("/x").acquire(timeout: .seconds(20))
@@ -136,13 +138,13 @@ import ZooKeeperTestKit
                         await next.release()
                     }
                 }
-                print("command killed: the next holder came after \(gone)")
+                print("command killed: the next holder acquired the lock after \(exitDelay)")
                 #expect(ended.status == 137, "\(ended.error)")
             }
         }
     }
 
-    @Test func whatACommandLeavesBehindGoesOn() async throws {
+    @Test func backgroundProcessSurvivesANormalExit() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -156,55 +158,56 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theCommandDiesWithTheGuardian() async throws {
+    @Test func killingTheGuardianKillsTheCommand() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                let (ended, gone) = try await run([], zklock, directory) { _, processes in
+                let (ended, exitDelay) = try await run([], zklock, directory) { _, processes in
                     kill(try StubbornCommand.parent(of: processes[0]), SIGKILL)
                 }
-                print("guardian killed: everybody gone after \(gone)")
+                print("guardian killed: all processes exited after \(exitDelay)")
                 #expect(ended.status == 125, "\(ended.error)")
-                #expect(gone < .seconds(1))
+                #expect(exitDelay < .seconds(1))
             }
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(20))) func aGuardianThatIsStoppedDoesNotKeepTheCommandRunning()
+    @Test(.allowsForLateness(of: .milliseconds(20))) func commandIsKilledOnLossEvenIfTheGuardianIsStopped()
         async throws
     {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 try await withDirectory { directory in
-                    let (ended, gone) = try await run(["--kill-after", "500ms"], zklock, directory) { _, processes in
+                    let (ended, exitDelay) = try await run(["--kill-after", "500ms"], zklock, directory) {
+                        _, processes in
                         kill(try StubbornCommand.parent(of: processes[0]), SIGSTOP)
                         let holder = try #require(try await client.queue(of: NodePath("/x")).holder)
                         try await client.delete(holder.node)
                     }
-                    print("guardian stopped, node deleted: everybody gone after \(gone)")
+                    print("guardian stopped, node deleted: all processes exited after \(exitDelay)")
                     #expect(ended.status == 123, "\(ended.error)")
-                    // The session would go on for longer.
-                    #expect(gone < .seconds(3))
+                    // This is well below the session timeout.
+                    #expect(exitDelay < .seconds(3))
                 }
             }
         }
     }
 
-    @Test func aZklockThatIsStoppedDoesNotKeepTheCommandRunning() async throws {
+    @Test func commandIsKilledBeforeTheLeaseExpiresIfZklockIsStopped() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                let (ended, gone) = try await run(
+                let (ended, exitDelay) = try await run(
                     ["--session-timeout", "4s", "--kill-after", "500ms"], zklock, directory
                 ) { pid, processes in
                     kill(pid, SIGSTOP)
                     _ = try await StubbornCommand.untilGone(processes)
                     kill(pid, SIGCONT)
                 }
-                print("zklock stopped: everybody gone after \(gone), session timeout 4 s")
+                print("zklock stopped: all processes exited after \(exitDelay), session timeout 4 s")
                 #expect(ended.status == 123, "\(ended.error)")
-                #expect(gone < .seconds(4))
+                #expect(exitDelay < .seconds(4))
             }
         }
     }

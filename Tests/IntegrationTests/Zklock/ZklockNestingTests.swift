@@ -55,7 +55,7 @@ import ZooKeeperLocks
     }
 
     @Test func tryFindsNoPermit() async throws {
-        // A try allows two seconds to connect, which may be too few on a loaded machine.
+        // `--try` allows two seconds to connect, which may not be enough on a busy machine.
         let attempts = "for n in 1 2 3 4 5; do \"$ZKLOCK\" \(Self.two) --try -- true; s=$?; [ $s = 125 ] || break; done"
         let ended = try await nest([Self.two, "\(Self.two) -- sh -c '\(attempts); exit $s'"])
         #expect(ended.status == 124, "\(ended.error)")
@@ -71,7 +71,8 @@ import ZooKeeperLocks
                     run + [zklock.path] + run + ["echo", "ran"],
                     onError: [
                         "waiting for": { _ in
-                            // Outlasts the second after which a wait for an enclosing run fails.
+                            // Wait out the one-second grace period after which a run blocked by an enclosing run would
+                            // fail.
                             try await Task.sleep(for: .seconds(1))
                             await other.release()
                         }

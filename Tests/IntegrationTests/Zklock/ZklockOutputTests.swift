@@ -5,19 +5,21 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What `zklock` writes, where scripts and other programs read it.
+/// How `zklock` behaves when scripts and other programs read its output.
 @Suite(.weighty) struct ZklockOutputTests {
-    private static let prints = ["ls /x", "ls /", "watch /x", "watch --json /x", "doctor", "--version", "ls --help"]
+    private static let printingCommands = [
+        "ls /x", "ls /", "watch /x", "watch --json /x", "doctor", "--version", "ls --help",
+    ]
 
-    @Test(arguments: ["bash", "dash"]) func aFullDiskIsAFailure(shell: String) async throws {
+    @Test(arguments: ["bash", "dash"]) func unwritableOutputExitsWith125(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
-                let commands = Self.prints.map { "\"$ZKLOCK\" \($0) > /dev/full; echo \"$?\"" }
+                let commands = Self.printingCommands.map { "\"$ZKLOCK\" \($0) > /dev/full; echo \"$?\"" }
                 let ended = try await Shell.run(shell, commands.joined(separator: "\n"), Zklock(configuration))
-                #expect(ended.output == String(repeating: "125\n", count: Self.prints.count))
-                let complaints = ended.error.split(separator: "\n").filter { $0.contains("No space left on device") }
-                #expect(complaints.count == Self.prints.count, "\(ended.error)")
+                #expect(ended.output == String(repeating: "125\n", count: Self.printingCommands.count))
+                let errors = ended.error.split(separator: "\n").filter { $0.contains("No space left on device") }
+                #expect(errors.count == Self.printingCommands.count, "\(ended.error)")
                 let closed = try await Shell.run(shell, "\"$ZKLOCK\" ls /x >&-", Zklock(configuration))
                 #expect(closed.status == 125 && closed.error.contains("Bad file descriptor"), "\(closed.error)")
                 await lease.release()
@@ -25,24 +27,24 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: ["bash", "dash"]) func whoReadsNoMoreHasWhatItWants(shell: String) async throws {
+    @Test(arguments: ["bash", "dash"]) func closedPipeIsNotAFailure(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
-            // Nothing changes there, so nothing more would ever be written.
+            // The queue never changes, so zklock has to detect the closed pipe without another write.
             let watched = try await Shell.run(shell, "\"$ZKLOCK\" watch /x | head -n 1", Zklock(configuration))
             #expect(watched.status == 0)
             #expect(watched.output == "/x: free, 0 waiting\n")
             #expect(watched.error == "")
-            // As cron and Python start programs.
+            // cron and Python start programs with SIGPIPE ignored.
             let ignored = try await Shell.run(
                 shell, "trap '' PIPE; { \"$ZKLOCK\" ls --help; echo $? >&2; } | true", Zklock(configuration))
             #expect(ignored.error == "0\n")
         }
     }
 
-    @Test func aQueueIsShownAsItWasWhileThereIsNoConnection() async throws {
+    @Test func watchShowsTheLastKnownQueueWhileDisconnected() async throws {
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
-            // For as long as it is kept here.
+            // Keep a reference to the lease, so that the lock stays held.
             let lease = Locked<Lease?>(nil)
             try await ZooKeeperClient.with(configuration) { client in
                 let ended = try await Zklock(configuration).run(
@@ -62,14 +64,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func timesGoOnInATerminal() async throws {
+    @Test func watchUpdatesDurationsInATerminal() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
                 try await PseudoTerminal.with(zklock) { terminal in
                     terminal.enter("\"$ZKLOCK\" watch /x")
-                    // Nobody comes or goes meanwhile.
+                    // The queue does not change, so only the timer can cause a redraw.
                     try await terminal.shows { Set($0.matches(of: #/holds .* [0-9.]+ s /#).map(\.output)).count >= 3 }
                 }
                 await lease.release()
@@ -77,9 +79,9 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aBenchThatNobodyReadsLeavesNothing() async throws {
+    @Test func benchDeletesItsZnodesAfterABrokenPipe() async throws {
         try await SharedServer.withRoot { configuration in
-            // `yes` ends when the reader is gone.
+            // `yes` exits once the reader has closed the pipe.
             let script = """
                 { yes 2> /dev/null; env --default-signal=PIPE "$ZKLOCK" bench --duration 100ms; echo $? >&2; } | true
                 """

@@ -1,18 +1,18 @@
 import Testing
 import ZooKeeper
 
-/// The Debian package that `examples/zklock/build-deb` makes.
+/// The Debian package built by `examples/zklock/build-deb`.
 @Suite(.weighty) struct ZklockPackageTests {
     private static let script =
         #filePath.split(separator: "/").dropLast(4).reduce("") { "\($0)/\($1)" } + "/examples/zklock/build-deb"
 
-    @Test func everythingIsInIt() async throws {
+    @Test func debianPackageContainsAllFiles() async throws {
         try await withDirectory { directory in
             let zklock = try Zklock(.quiet("127.0.0.1:1"))
-            // The files, some fields, what is empty, and the program itself.
+            // Print the file list, some control fields, any empty files, and the version of the packaged binary.
             let script = """
                 set -e
-                # The program that the tests have is large, and nobody keeps the package.
+                # Skip compression, because the test binary is large and the package is discarded.
                 export DPKG_DEB_COMPRESSOR_LEVEL=0
                 cd '\(directory)'
                 package=$('\(Self.script)' --binary "$ZKLOCK" --output . 2> log) || { cat log >&2; exit 1; }

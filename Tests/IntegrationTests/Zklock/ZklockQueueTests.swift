@@ -29,7 +29,7 @@ import ZooKeeperTestKit
         try output.split(separator: "\n").map { try JSONDecoder().decode(Contender.self, from: Data($0.utf8)) }
     }
 
-    /// With the command, a command for it to run, and an empty root.
+    /// Runs `body` with a zklock runner, a command for it to run, and a configuration with an empty chroot.
     private func withZklock(
         _ body: (Zklock, PatientCommand, ZooKeeperClient.Configuration) async throws -> Void
     ) async throws {
@@ -40,7 +40,7 @@ import ZooKeeperTestKit
         }
     }
 
-    /// How many sessions watch the znode of the contender of `/x` with that token.
+    /// Returns the number of sessions watching the znode of the `/x` contender that has `token`.
     private func watchers(of token: Int64, _ configuration: ZooKeeperClient.Configuration) async throws -> Int {
         let queue = try await ZooKeeperClient.with(configuration) { try await $0.queue(of: NodePath("/x")) }
         let entry = try #require(queue.entries.first { $0.fencingToken.rawValue == token })
@@ -78,7 +78,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func changesAreToldAsTheyHappen() async throws {
+    @Test func watchReportsEachChange() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -109,7 +109,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func onlyTheRightTokenBreaks() async throws {
+    @Test func breakRequiresTheMatchingToken() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let ended = try await zklock.run([
@@ -129,12 +129,12 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoGoesByItselfIsLeftAlone() async throws {
+    @Test func breakDoesNothingIfTheHolderLeavesDuringTheGracePeriod() async throws {
         try await withZklock { zklock, command, configuration in
             let ended = try await zklock.run(["run", "--ignore-revocation", "/x", "--"] + command.arguments) { _ in
                 let holder = try #require(try contenders(try await zklock.run(["ls", "/x", "--json"]).output).first)
                 async let breaking = zklock.run(["break", "/x", "--token", "\(holder.token)", "--grace", "60s"])
-                // Then it watches that node, as the holder does.
+                // Wait until `break` is watching the znode, in addition to the holder.
                 while try await watchers(of: holder.token, configuration) < 2 {
                     try await Task.sleep(for: .milliseconds(20))
                 }
@@ -148,14 +148,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aCommandIsAskedToEndAndEndsInOrder() async throws {
+    @Test func revokeLetsTheCommandExitGracefully() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let command = "trap 'echo tidy; exit 7' TERM; echo ready; while :; do sleep 0.05; done"
             let ended = try await zklock.run(["run", "/x", "--", "sh", "-c", command]) { _ in
                 let asked = try await zklock.run(["revoke", "/x", "--reason", "hot\u{7}fix", "--wait", "20s"])
                 #expect(asked.status == 0, "\(asked.error)")
-                #expect(asked.error.contains("has gone"), "\(asked.error)")
+                #expect(asked.error.contains("has left the queue"), "\(asked.error)")
             }
             #expect(ended.status == 7)
             #expect(ended.output.contains("tidy"))
@@ -166,13 +166,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aCommandThatDoesNotListenKeepsTheLock() async throws {
+    @Test func ignoreRevocationKeepsTheLock() async throws {
         try await withZklock { zklock, command, _ in
             let ended = try await zklock.run(["run", "--ignore-revocation", "/x", "--"] + command.arguments) { _ in
                 let asked = try await zklock.run(["revoke", "/x", "--wait", "100ms"])
                 #expect(asked.status == 124, "\(asked.error)")
                 let table = try await zklock.run(["ls", "/x"])
-                #expect(table.output.contains("(asked to give up)"), "\(table.output)")
+                #expect(table.output.contains("(revocation requested)"), "\(table.output)")
                 let wrong = try await zklock.run(["revoke", "/x", "--token", "1"])
                 #expect(wrong.status == 125)
                 #expect(wrong.error.contains("no contender has token 1"), "\(wrong.error)")
@@ -182,20 +182,20 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aPrivateLockIsForWhoMayUseIt() async throws {
+    @Test func privateLockDeniesOtherUsers() async throws {
         try await withZklock { zklock, command, _ in
             try await withDirectory { directory in
                 let file = "\(directory)/auth"
                 #expect(FileManager.default.createFile(atPath: file, contents: Data("me:secret\n".utf8)))
                 let run = ["run", "--private", "--auth-file", file, "/x", "--"] + command.arguments
                 let ended = try await zklock.run(run) { _ in
-                    let stranger = try await zklock.runUntilServed(["run", "--try", "/x", "--", "true"])
-                    #expect(stranger.status == 125)
-                    #expect(stranger.error.contains("notAuthorized"), "\(stranger.error)")
-                    let friend = try await zklock.runUntilServed([
+                    let otherUser = try await zklock.runUntilServed(["run", "--try", "/x", "--", "true"])
+                    #expect(otherUser.status == 125)
+                    #expect(otherUser.error.contains("notAuthorized"), "\(otherUser.error)")
+                    let sameUser = try await zklock.runUntilServed([
                         "run", "--try", "--auth-file", file, "/x", "--", "true",
                     ])
-                    #expect(friend.status == 124, "\(friend.error)")
+                    #expect(sameUser.status == 124, "\(sameUser.error)")
                     command.finish()
                 }
                 #expect(ended.status == 0, "\(ended.error)")
@@ -203,7 +203,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theDoctorTellsWhatIsGoodAndWhatIsNot() async throws {
+    @Test func doctorPassesAHealthyServerAndFailsAnUnreachableOne() async throws {
         try await SharedServer.withRoot { configuration in
             let good = try await Zklock(configuration).run(["doctor"])
             #expect(good.status == 0, "\(good.output)")
@@ -214,10 +214,10 @@ import ZooKeeperTestKit
         }
         let bad = try await Zklock(.quiet("127.0.0.1:1")).run(["doctor"])
         #expect(bad.status == 125)
-        #expect(bad.output.contains("127.0.0.1:1 does not answer"), "\(bad.output)")
+        #expect(bad.output.contains("127.0.0.1:1 does not respond"), "\(bad.output)")
     }
 
-    @Test func thoseWhoHoldTogetherAreNotListedAsWaiting() async throws {
+    @Test func concurrentHoldersAreNotListedAsWaiting() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let (semaphore, lock) = (try client.semaphore("/x", permits: 3), try client.readWriteLock("/y"))

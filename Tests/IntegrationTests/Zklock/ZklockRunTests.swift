@@ -9,7 +9,7 @@ import ZooKeeperTestKit
 
 /// `zklock run` as scripts use it.
 @Suite(.weighty) struct ZklockRunTests {
-    @Test func theStatusIsThatOfTheCommand() async throws {
+    @Test func runExitsWithTheCommandsStatus() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             #expect(try await zklock.run(["run", "/x", "--", "true"]).status == 0)
@@ -20,10 +20,10 @@ import ZooKeeperTestKit
             #expect(try await zklock.run(["run", "/x", "--", "/etc/passwd"]).status == 126)
             #expect(try await zklock.run(["run", "/x"]).status == 64)
             try await withDirectory { directory in
-                // Without a first line that says by what to run it.
+                // A script without a `#!` line.
                 let script = "\(directory)/script"
-                // By a process of its own: one that a test beside this one forks would have the file open for writing,
-                // and nobody could run it.
+                // Write it from a separate process. Otherwise a process forked by a concurrent test could inherit the
+                // open descriptor, and executing the file would fail.
                 let written = try await Shell.run("sh", "echo 'exit $1' > '\(script)' && chmod +x '\(script)'", zklock)
                 #expect(written.status == 0)
                 let ended = try await zklock.run(["run", "/x", "--", script, "9"])
@@ -34,7 +34,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func zklocksOwnFailuresHaveAStatusOfTheirOwn() async throws {
+    @Test func connectionFailureExitsWith125() async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         let ended = try await zklock.run(["run", "--timeout", "1s", "/x", "--", "true"])
         #expect(ended.status == 125)
@@ -45,14 +45,14 @@ import ZooKeeperTestKit
     @Test(
         arguments: [("no-such-command", 127), ("/no/such/command", 127), ("/etc/passwd", 126), ("/etc", 126)]
             as [(String, Int32)])
-    func whatCannotBeRunIsSaidBeforeTheWait(command: String, status: Int32) async throws {
-        // There is not even a server.
+    func unrunnableCommandIsReportedBeforeWaiting(command: String, status: Int32) async throws {
+        // No server is listening at this address, so the error must come before zklock connects.
         let ended = try await Zklock(.quiet("127.0.0.1:1")).run(["run", "/x", "--", command])
         #expect(ended.status == status)
         #expect(ended.error.contains("cannot run \(command): "), "\(ended.error)")
     }
 
-    @Test func theCommandKnowsItsLock() async throws {
+    @Test func commandGetsLockVariablesAndItsOwnProcessGroup() async throws {
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run([
                 "run", "/a/x", "--", "sh", "-c",
@@ -63,7 +63,7 @@ import ZooKeeperTestKit
             #expect(lines[0] == "/a/x")
             #expect(lines[1].hasPrefix("/a/x/_c_") && lines[1].contains("-lock-"))
             #expect(Int64(lines[2]) ?? 0 > 0)
-            // A group of its own.
+            // The command leads its own process group.
             #expect(lines[3] == lines[4])
             #expect(ended.error == "")
         }
@@ -89,7 +89,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTryOnAHeldLockIsOverAtOnce() async throws {
+    @Test func tryOnAHeldLockFailsImmediately() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -114,7 +114,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoDoesNotGetItInTimeLearnsWhoHasIt() async throws {
+    @Test func timeoutMessageIdentifiesTheHolder() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -132,7 +132,7 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: [SIGINT, SIGTERM, SIGHUP])
-    func whoIsStoppedWhileWaitingLeavesNothing(signal: Int32) async throws {
+    func signalWhileWaitingDeletesTheZnode(signal: Int32) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -152,7 +152,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aSignalReachesTheCommandOnce() async throws {
+    @Test func signalReachesTheCommandExactlyOnce() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let script = """
@@ -162,7 +162,7 @@ import ZooKeeperTestKit
                 """
             func then(_ signal: Int32) -> Zklock.Reaction {
                 { pid in
-                    // A second copy of the last one would come meanwhile.
+                    // Leave time for a duplicate of the previous signal to show up.
                     try await Task.sleep(for: .milliseconds(200))
                     kill(pid, signal)
                 }
@@ -175,7 +175,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsIgnoredStaysIgnored() async throws {
+    @Test func commandInheritsIgnoredSignals() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let result = try await Subprocess.run(
@@ -187,7 +187,7 @@ import ZooKeeperTestKit
             let mask = result.standardOutput.split(separator: "\t").last.flatMap {
                 UInt64($0.prefix(16), radix: 16)
             }
-            // Just SIGHUP; two are the C library's own.
+            // Only SIGHUP is ignored. The mask excludes the two signals that the C library reserves.
             #expect(mask.map { $0 & 0x7FFF_FFFF } == 1, "\(result.standardOutput) \(result.standardError)")
         }
     }

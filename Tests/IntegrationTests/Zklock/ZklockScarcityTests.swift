@@ -6,37 +6,37 @@ import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Without a server, without threads, and in containers that look after nothing.
+/// zklock without a reachable server, without spare threads, and in containers whose PID 1 does not reap orphans.
 @Suite(.patient) struct ZklockScarcityTests {
-    /// How late a run may be on this machine, as busy as it is: by the time that a program takes to start and to say that it cannot do anything,
-    /// some times over.
-    private func lateness(_ zklock: Zklock) async throws -> Duration {
+    /// Returns how much a run may overshoot its timeout under the machine's current load. It is based on a multiple of
+    /// the time that zklock takes to start and fail immediately.
+    private func allowedDelay(_ zklock: Zklock) async throws -> Duration {
         .seconds(1.5) + (try await zklock.run(["run", "/x", "--", "/no/such/command"])).elapsed * 4
     }
 
     @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [("500ms", 0.5), ("4s", 4)])
-    func withoutAServerItIsOverInTime(timeout: String, seconds: Double) async throws {
+    func timeoutIsEnforcedWithoutAServer(timeout: String, seconds: Double) async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         let ended = try await zklock.run(["run", "--timeout", timeout, "/x", "--", "true"])
         print("--timeout \(timeout) without a server: \(ended.elapsed)")
         #expect(ended.status == 125)
         #expect(ended.error.contains("no server of 127.0.0.1:1"), "\(ended.error)")
         #expect(ended.elapsed >= .seconds(seconds))
-        #expect(ended.elapsed < .seconds(seconds) + (try await lateness(zklock)))
+        #expect(ended.elapsed < .seconds(seconds) + (try await allowedDelay(zklock)))
     }
 
     @Test(.allowsForLateness(of: .milliseconds(100)))
-    func whoDoesNotWaitDoesNotWaitForAServerEither() async throws {
+    func tryFailsQuicklyWithoutAServer() async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         let ended = try await zklock.run(["run", "--try", "/x", "--", "true"])
         print("--try without a server: \(ended.elapsed)")
         #expect(ended.status == 125)
-        #expect(ended.elapsed < .seconds(2) + (try await lateness(zklock)))
+        #expect(ended.elapsed < .seconds(2) + (try await allowedDelay(zklock)))
     }
 
-    /// The server goes silent while the lock is waited for.
+    /// The server stops responding while zklock is waiting for the lock.
     @Test(.allowsForLateness(of: .milliseconds(100)))
-    func aServerThatFallsSilentDoesNotMakeItLate() async throws {
+    func timeoutIsEnforcedWhenTheServerStopsResponding() async throws {
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
             let zklock = try Zklock(configuration)
@@ -46,21 +46,21 @@ import ZooKeeperTestKit
                     ["run", "-v", "--timeout", "4s", "/x", "--", "true"],
                     onError: ["1 ahead": { _ in try server.pause() }])
                 try server.resume()
-                print("--timeout 4s, and the server silent since: \(ended.elapsed)")
+                print("--timeout 4s, with the server paused during the wait: \(ended.elapsed)")
                 #expect(ended.status == 124, "\(ended.error)")
                 #expect(ended.elapsed >= .seconds(4))
-                #expect(ended.elapsed < .seconds(4) + (try await lateness(zklock)))
+                #expect(ended.elapsed < .seconds(4) + (try await allowedDelay(zklock)))
                 await lease.release()
             }
         }
     }
 
-    @Test func whoHasTheTimeWaitsForServersThatStart() async throws {
+    @Test func longTimeoutWaitsForTheServerToBecomeAvailable() async throws {
         try await TestServer.with { server in
             let zklock = try Zklock(.quiet(server.connectString))
             try server.pause()
             async let ended = zklock.run(["run", "--timeout", "60s", "/x", "--", "echo", "ran"])
-            // Longer than whoever gives no time looks for one.
+            // Pause for longer than the connection limit of a run without `--timeout`.
             try await Task.sleep(for: .seconds(12))
             try server.resume()
             let end = try await ended
@@ -68,12 +68,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Of a user who has no other processes.
+    /// The limits apply to a user who has no other processes.
     @Test(arguments: [1, 2, 4, 8])
-    func withoutThreadsItSaysSo(limit: Int) async throws {
+    func exhaustedProcessLimitIsReported(limit: Int) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
-            // Root has no such limit. For others their own processes count, which are more than any of these.
+            // Root is exempt from the limit, so switch to an unused user ID. Any other user already has more processes
+            // than these limits allow.
             let user = getuid() == 0 ? "setpriv --reuid=54321 --regid=54321 --clear-groups" : ""
             let script = "cd /; exec \(user) bash -c 'ulimit -u \(limit); exec \"$ZKLOCK\" run /x -- echo ran'"
             let ended = try await Shell.run("bash", script, zklock)
@@ -84,12 +85,12 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whoever becomes the parent of the orphans, as the first process of a container does, has none when zklock has ended.
+    /// A subreaper, such as PID 1 in a container, must not be left with any orphans after zklock has exited.
     @Test(arguments: ["true", "exit 7", "(true &) | cat", "kill -9 $$"])
-    func nobodyIsLeftForAFirstProcessThatDoesNotLookAfterThem(command: String) async throws {
+    func noOrphansAreLeftForASubreaper(command: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
-            // 36: PR_SET_CHILD_SUBREAPER. `system` waits for that one child alone.
+            // 36 is PR_SET_CHILD_SUBREAPER. `system` reaps only the child that it started.
             let script = """
                 exec perl -e 'require "syscall.ph"; syscall(&SYS_prctl, 36, 1, 0, 0, 0) == 0 or die $!;
                     system(@ARGV); system("ps", "--no-headers", "-o", "pid,stat,comm", "--ppid", $$)' \
@@ -103,7 +104,7 @@ import ZooKeeperTestKit
     }
 
     @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [false, true])
-    func aTimeoutIsASuccessOnlyWhileTheServersAreThere(areThere: Bool) async throws {
+    func conflictExitCodeZeroAppliesOnlyWhileConnected(isConnected: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             try await FaultProxy.with(to: SharedServer.server.value) { proxy in
                 let zklock = try Zklock(.quiet(proxy.connectString + configuration.servers.drop { $0 != "/" }))
@@ -113,19 +114,19 @@ import ZooKeeperTestKit
                         ["run", "-v", "--timeout", "6s", "--conflict-exit-code", "0", "/x", "--", "false"],
                         onError: [
                             "1 ahead": { _ in
-                                guard !areThere else { return }
+                                guard !isConnected else { return }
                                 await proxy.refuse()
                                 await proxy.cut()
                             }
                         ])
-                    #expect(ended.status == (areThere ? 0 : 125), "\(ended.error)")
+                    #expect(ended.status == (isConnected ? 0 : 125), "\(ended.error)")
                     await lease.release()
                 }
             }
         }
     }
 
-    @Test func theTimeoutOfAChangeCoversTheConnection() async throws {
+    @Test func changeTimeoutIncludesConnecting() async throws {
         try await FaultProxy.with(to: SharedServer.server.value) { proxy in
             await proxy.refuse()
             let zklock = try Zklock(.quiet(proxy.connectString))

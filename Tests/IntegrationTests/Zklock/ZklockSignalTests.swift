@@ -5,7 +5,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Signals that are sent to zklock, and keys that are typed while its command has the terminal.
+/// Signals sent to zklock, and keys pressed while its command owns the terminal.
 @Suite(.weighty) struct ZklockSignalTests {
     @Test(arguments: ["run", "elect"])
     func signalsAreForwardedToTheCommand(subcommand: String) async throws {
@@ -57,7 +57,7 @@ import ZooKeeperLocks
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration).run(
                 ["run", "-v", "--hold-for", "30s", "/x", "--", "sh", "-c", "exit 3"],
-                onError: ["is kept": { kill($0, SIGALRM) }])
+                onError: ["holding the lock": { kill($0, SIGALRM) }])
             #expect(ended.status == 3 && ended.elapsed < .seconds(30), "\(ended.error)")
         }
     }
@@ -65,7 +65,7 @@ import ZooKeeperLocks
     /// Runs zklock in a terminal, with a command that handles SIGINT, SIGQUIT and SIGTERM. The command exits with 4
     /// after `signals` of them, and with 3 if it is started again.
     ///
-    /// - Returns: The text that the terminal has shown when zklock has exited.
+    /// - Returns: All terminal output up to the point when zklock exited.
     private func inTerminal(
         _ arguments: String, exitingAfter signals: Int, _ body: (PseudoTerminal, Zklock) async throws -> Void
     ) async throws -> String {
@@ -82,7 +82,7 @@ import ZooKeeperLocks
                 return try await PseudoTerminal.with(zklock) { terminal in
                     terminal.enter("\"$ZKLOCK\" \(arguments) -v /x -- perl \(directory)/script; echo $?, fin\"\"ished")
                     try await terminal.shows("begun")
-                    try await terminal.shows("runs as process")
+                    try await terminal.shows("started as process")
                     try await body(terminal, zklock)
                     try await terminal.shows(", finished")
                     return terminal.text

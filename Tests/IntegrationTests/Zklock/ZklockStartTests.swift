@@ -6,9 +6,9 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A guardian that was stopped when the lock was obtained, and hears late that it is to start the command.
+/// A guardian that is stopped when the lock is acquired, and therefore reads the start request late.
 @Suite(.weighty) struct ZklockStartTests {
-    @Test func aGuardianThatWasStoppedUntilTheLeaseWasOverStartsNothing() async throws {
+    @Test func guardianResumedAfterLeaseExpiryDoesNotStartTheCommand() async throws {
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
             let zklock = try Zklock(configuration)
@@ -18,7 +18,7 @@ import ZooKeeperTestKit
                     let other = try await client.lock("/x").acquire()
                     async let run = zklock.run(
                         ["run", "-v", "--session-timeout", "4s", "--kill-after", "500ms", "/x", "--", "touch", marker],
-                        // zklock wakes the guardian when the lease is over, as it does not answer.
+                        // Once the lease has expired, zklock resumes the unresponsive guardian.
                         onError: ["obtained": { _ in try server.pause() }])
                     let queue = try await Zklock.queue(client) { $0.entries.count == 2 }
                     let pid = try #require(queue.waiting.first?.owner?.pid)
@@ -27,7 +27,7 @@ import ZooKeeperTestKit
                     let ended = try await run
                     try server.resume()
                     #expect(ended.status == 123, "\(ended.error)")
-                    #expect(!ended.error.contains("runs as process"), "\(ended.error)")
+                    #expect(!ended.error.contains("started as process"), "\(ended.error)")
                     #expect(ended.error.contains("the command was not started"), "\(ended.error)")
                     #expect(!FileManager.default.fileExists(atPath: marker))
                 }
@@ -35,8 +35,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Nobody has told the guardian to stop: it knows by the clock alone.
-    @Test func aGuardianThatWasStoppedTogetherWithZklockStartsNothing() async throws {
+    /// The guardian receives no stop request here, so it has to rely on the lease deadline alone.
+    @Test func guardianStoppedTogetherWithZklockDoesNotStartTheCommand() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
@@ -48,12 +48,12 @@ import ZooKeeperTestKit
                         onError: [
                             "obtained": { pid in
                                 let guardian = try Zklock.guardian(of: pid)
-                                // Until the order to start is on its way, which nobody can see.
+                                // Allow time for the start request to be sent, which the test cannot observe.
                                 try await Task.sleep(for: .milliseconds(200))
                                 kill(pid, SIGSTOP)
                                 let next = try await client.lock("/x").acquire(timeout: .seconds(30))
                                 kill(guardian, SIGCONT)
-                                // A guardian that starts the command does so at once.
+                                // If the guardian were going to start the command, it would do so immediately.
                                 try await Task.sleep(for: .milliseconds(300))
                                 #expect(!FileManager.default.fileExists(atPath: marker))
                                 await next.release()
@@ -65,15 +65,15 @@ import ZooKeeperTestKit
                     await other.release()
                     let ended = try await run
                     #expect(ended.status == 123, "\(ended.error)")
-                    #expect(!ended.error.contains("runs as process"), "\(ended.error)")
+                    #expect(!ended.error.contains("started as process"), "\(ended.error)")
                     #expect(!FileManager.default.fileExists(atPath: marker))
                 }
             }
         }
     }
 
-    /// What it hears first is out of date, but not all that it hears.
-    @Test(.allowsForLateness(of: .milliseconds(200))) func aGuardianThatWasStoppedWhileTheLeaseWentOnStartsTheCommand()
+    /// The deadline in the start request has passed, but later messages extend it.
+    @Test(.allowsForLateness(of: .milliseconds(200))) func guardianResumedWithARenewedLeaseStartsTheCommand()
         async throws
     {
         try await SharedServer.withRoot { configuration in
@@ -87,7 +87,7 @@ import ZooKeeperTestKit
                     ],
                     onError: [
                         "obtained": { pid in
-                            // Longer than the session lasts without a word from zklock.
+                            // Wait longer than the session timeout, so that the original deadline passes.
                             try await Task.sleep(for: .milliseconds(4500))
                             kill(try Zklock.guardian(of: pid), SIGCONT)
                         }
@@ -102,7 +102,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aSignalForACommandThatIsNotStartedYetIsKeptForIt() async throws {
+    @Test func signalBeforeTheStartIsDeliveredOnceTheCommandRuns() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -112,7 +112,7 @@ import ZooKeeperTestKit
                     onError: [
                         "obtained": { pid in
                             kill(pid, SIGTERM)
-                            // Until it is passed on, which nobody can see.
+                            // Allow time for the signal to be forwarded, which the test cannot observe.
                             try await Task.sleep(for: .milliseconds(200))
                             kill(try Zklock.guardian(of: pid), SIGCONT)
                         }
@@ -122,30 +122,31 @@ import ZooKeeperTestKit
                 await other.release()
                 let ended = try await run
                 #expect(ended.status == 143, "\(ended.error)")
-                #expect(ended.error.contains("runs as process"), "\(ended.error)")
+                #expect(ended.error.contains("started as process"), "\(ended.error)")
             }
         }
     }
 
     @Test(arguments: [false, true])
-    func whoLosesTheOfficeBeforeTheCommandCouldBeStartedRunsForItAgainUnlessAskedToEnd(isAsked: Bool) async throws {
+    func leaderDeposedBeforeTheStartRejoinsUnlessTerminated(isTerminated: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 let other = try await client.lock("/x").acquire()
                 async let candidate = zklock.run(
-                    // The signal has to arrive before the guardian is woken.
+                    // The signal has to arrive before zklock resumes the guardian.
                     [
-                        "elect", "-v", "--kill-after", isAsked ? "2s" : "300ms", "/x", "--", "sh", "-c",
+                        "elect", "-v", "--kill-after", isTerminated ? "2s" : "300ms", "/x", "--", "sh", "-c",
                         "echo ran; exit 3",
                     ],
                     onError: [
                         "obtained": { pid in
                             let leader = try #require(try await client.queue(of: NodePath("/x")).holder)
                             #expect(leader.owner?.pid == pid)
-                            // Its lease is still valid for long; zklock wakes the guardian, as it does not answer.
+                            // The lease deadline is still far off, so it is zklock's fallback that resumes the
+                            // guardian.
                             try await client.delete(leader.node)
-                            if isAsked { kill(pid, SIGTERM) }
+                            if isTerminated { kill(pid, SIGTERM) }
                         }
                     ])
                 let queue = try await Zklock.queue(client) { $0.entries.count == 2 }
@@ -153,12 +154,13 @@ import ZooKeeperTestKit
                 kill(try Zklock.guardian(of: pid), SIGSTOP)
                 await other.release()
                 let ended = try await candidate
-                #expect(ended.status == (isAsked ? 123 : 3), "\(ended.error)")
-                #expect(ended.output == (isAsked ? "" : "ran\n"), "\(ended.error)")
-                // Not in the first term, which it need not have had the time to show.
-                let starts = ended.error.split(separator: "\n").count { $0.contains("runs as process") }
-                #expect(starts == (isAsked ? 0 : 1), "\(ended.error)")
-                #expect(ended.error.contains("elected again") == !isAsked, "\(ended.error)")
+                #expect(ended.status == (isTerminated ? 123 : 3), "\(ended.error)")
+                #expect(ended.output == (isTerminated ? "" : "ran\n"), "\(ended.error)")
+                // The command must not start in the first term. Count zklock's messages, because the command might be
+                // killed before it prints anything.
+                let starts = ended.error.split(separator: "\n").count { $0.contains("started as process") }
+                #expect(starts == (isTerminated ? 0 : 1), "\(ended.error)")
+                #expect(ended.error.contains("elected again") == !isTerminated, "\(ended.error)")
                 try await expectNobodyLeft(at: NodePath("/x"), client)
             }
         }

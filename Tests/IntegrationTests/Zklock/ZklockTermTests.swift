@@ -16,11 +16,11 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func nothingOfARevokedLeaderRunsInTheNextTerm() async throws {
+    @Test func revokedLeadersProcessesExitBeforeTheNextTerm() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                // The helper ends with the directory, whatever becomes of the test.
+                // The helper exits when the directory is deleted, even if the test fails.
                 let script = """
                     cd '\(directory)'
                     [ -e helper ] && { kill -0 $(cat helper) && echo alive || echo gone; exit 3; }
@@ -65,9 +65,9 @@ import ZooKeeperLocks
         }
     }
 
-    /// `timeout` ignores SIGTTOU, so zklock would not learn that its child needs the terminal.
+    /// `timeout` ignores SIGTTOU, so zklock would not detect that the child of `timeout` needs the terminal.
     @Test(arguments: ["", "timeout --foreground 600"])
-    func aLeaderThatHasLostMayTidyUpTheTerminal(wrapper: String) async throws {
+    func deposedLeaderCanStillResetTheTerminal(wrapper: String) async throws {
         try await SharedServer.withRoot { configuration in
             try await PseudoTerminal.with(try Zklock(configuration)) { terminal in
                 let script =

@@ -6,7 +6,7 @@ import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// `zklock run` in front of a person, in a terminal with a shell that controls jobs.
+/// Interactive use of `zklock run`, in a terminal whose shell has job control.
 @Suite(.weighty) struct ZklockTerminalTests {
     private func inTerminal<R>(
         isolation: isolated (any Actor)? = #isolation,
@@ -20,14 +20,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func ctrlCWhileWaitingLeavesNothing() async throws {
+    @Test func ctrlCWhileWaitingDeletesTheZnode() async throws {
         try await inTerminal { terminal, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 var options = DistributedLock.Options()
                 options.label = "the holder"
                 let lease = try await client.lock("/x", options: options).acquire()
                 terminal.enter("\"$ZKLOCK\" run /x -- echo no")
-                // Where it stands, and behind whom.
+                // The status line shows the queue position and the holder.
                 try await terminal.shows("1 ahead, held by")
                 try await terminal.shows("the holder")
                 terminal.type("\u{3}")
@@ -39,14 +39,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A person types there meanwhile.
-    @Test func whoeverWaitsInTheBackgroundWritesOneLine() async throws {
+    /// A background job must not draw the status line, because the user may be typing.
+    @Test func backgroundWaiterPrintsOneLineInsteadOfAStatusLine() async throws {
         try await inTerminal { terminal, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
                 terminal.enter("\"$ZKLOCK\" run /x -- echo no &")
                 try await terminal.shows("waiting for /x, held by")
-                // In which a line would be drawn twice.
+                // Long enough for a status line to be drawn twice.
                 terminal.enter("sleep 2.5; echo fin\"\"ished")
                 try await terminal.shows("finished")
                 #expect(!terminal.text.contains(" ahead"), "\(terminal.text)")
@@ -57,8 +57,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Each generation takes a round trip, of a quarter of a second here.
-    @Test func aLongSearchSaysHowFarItIs() async throws {
+    /// Each level of the tree takes one round trip, which the proxy delays by 250 ms.
+    @Test func slowListingShowsProgress() async throws {
         try await SharedServer.withRoot { configuration in
             let deep = String(repeating: "/x", count: 16)
             try await ZooKeeperClient.with(configuration) { client in
@@ -68,7 +68,7 @@ import ZooKeeperTestKit
                     let root = configuration.servers.drop { $0 != "/" }
                     try await PseudoTerminal.with(Zklock(.quiet(proxy.connectString + root))) { terminal in
                         terminal.enter("\"$ZKLOCK\" ls; echo status $?.")
-                        try await terminal.shows("znodes looked at")
+                        try await terminal.shows("znodes scanned")
                         try await terminal.shows("status 0.")
                         #expect(terminal.text.contains(deep))
                     }
@@ -80,15 +80,15 @@ import ZooKeeperTestKit
 
     @Test func ctrlCWhileRunningReachesTheCommandOnce() async throws {
         try await inTerminal { terminal, _ in
-            // In pieces, so that what is typed does not look like what is answered.
+            // Split the words with quotes, so that echoed input is not mistaken for output.
             let trap = "n=$((n+1)); echo in\"t\"errupted $n; test $n = 1 || exit 5"
-            // Without a child: a shell acts on the signal only when that has ended.
+            // Use a builtin, because a shell defers its trap until a running child has exited.
             let wait = "while :; do read -t 0.05; done"
             terminal.enter("\"$ZKLOCK\" run /x -- bash -c 'trap \"\(trap.escaped)\" INT; echo be\"\"gun; \(wait)'")
             try await terminal.shows("begun")
             terminal.type("\u{3}")
             try await terminal.shows("interrupted 1")
-            // A second one for the same key would have come by now.
+            // A duplicate signal for the same key press would arrive within this time.
             try await Task.sleep(for: .milliseconds(300))
             #expect(!terminal.text.contains("interrupted 2"))
             terminal.type("\u{3}")
@@ -98,7 +98,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theCommandHasTheTerminal() async throws {
+    @Test func commandOwnsTheTerminal() async throws {
         try await inTerminal { terminal, _ in
             terminal.enter(
                 "\"$ZKLOCK\" run /x -- bash -c 'stty size; read -p \"na\"\"me? \" x < /dev/tty; echo hello $x'")
@@ -107,12 +107,12 @@ import ZooKeeperTestKit
             terminal.enter("world")
             try await terminal.shows("hello world")
             terminal.enter("echo status $?.")
-            // The shell has it again.
+            // The shell owns the terminal again.
             try await terminal.shows("status 0.")
         }
     }
 
-    @Test func aCommandInAPipeGetsTheTerminalWhenItAsks() async throws {
+    @Test func commandInAPipelineGetsTheTerminalOnFirstAccess() async throws {
         try await inTerminal { terminal, _ in
             terminal.enter("\"$ZKLOCK\" run /x -- bash -c 'read -p \"na\"\"me? \" x < /dev/tty; echo hello $x' | cat")
             try await terminal.shows("name? ")
@@ -123,7 +123,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func ctrlZSuspendsAndFgGoesOn() async throws {
+    @Test func ctrlZSuspendsAndFgResumes() async throws {
         try await inTerminal { terminal, configuration in
             terminal.enter("\"$ZKLOCK\" run /x -- bash -c 'echo be\"\"gun; read x; echo got $x'")
             try await terminal.shows("begun")
@@ -131,7 +131,7 @@ import ZooKeeperTestKit
             try await terminal.shows("Stopped")
             terminal.enter("echo prompt $((40 + 2)).")
             try await terminal.shows("prompt 42.")
-            // Held all the same.
+            // The lock is still held during the suspension.
             try await ZooKeeperClient.with(configuration) { client in
                 let queue = try await client.queue(of: NodePath("/x"))
                 #expect(queue.entries.count == 1)
@@ -145,7 +145,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoIsSuspendedForTooLongHasLostTheLock() async throws {
+    @Test func suspensionBeyondTheLeaseKillsTheCommand() async throws {
         try await inTerminal { terminal, configuration in
             terminal.enter(
                 "\"$ZKLOCK\" run --session-timeout 3s --kill-after 300ms /x -- bash -c 'echo be\"\"gun $$.; read x; echo g\"\"ot $x'"
@@ -154,7 +154,7 @@ import ZooKeeperTestKit
             terminal.type("\u{1a}")
             try await terminal.shows("Stopped")
             try await ZooKeeperClient.with(configuration) { client in
-                // The next one gets it when the session is over.
+                // The next contender acquires the lock once the session has expired.
                 let lease = try await client.lock("/x").acquire(timeout: .seconds(20))
                 let pid = terminal.text.split(separator: "begun ").last.flatMap { pid_t($0.prefix { $0 != "." }) }
                 let command = try #require(pid)
@@ -162,7 +162,7 @@ import ZooKeeperTestKit
                 await lease.release()
             }
             terminal.enter("fg")
-            try await terminal.shows("asked to end")
+            try await terminal.shows("stopping the command")
             terminal.enter("echo status $?.")
             try await terminal.shows("status 123.")
             #expect(!terminal.text.contains("got "))

@@ -5,13 +5,13 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Many at a time want one lock: they take turns, in order, whatever happens to some of them.
+/// Many concurrent runs compete for one lock and acquire it in order, even if some of them are killed.
 @Suite(.weighty) struct ZklockTurnTests {
-    @Test func twentyAtATimeTakeTurnsInOrder() async throws {
+    @Test func twentyConcurrentRunsAcquireTheLockInOrder() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                // Not atomic at all: without the lock most of the increments would be lost.
+                // The increment is deliberately not atomic, so most updates would be lost without the lock.
                 let script = """
                     cd '\(directory)'
                     count=$(cat count 2>/dev/null || echo 0)
@@ -28,7 +28,7 @@ import ZooKeeperTestKit
                 #expect(ends.allSatisfy { $0.status == 0 }, "\(ends.map(\.error))")
                 let count = try String(contentsOfFile: "\(directory)/count", encoding: .utf8)
                 #expect(count == "20\n")
-                // Tokens are given in the order of arrival; they were served in that order.
+                // Tokens follow arrival order, so increasing tokens show that the grants were FIFO.
                 let order = try String(contentsOfFile: "\(directory)/order", encoding: .utf8)
                     .split(separator: "\n").compactMap { Int64($0) }
                 #expect(order.count == 20)
@@ -37,11 +37,12 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(200))) func theRestGoesOnWhenHoldersAreKilled() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(200))) func remainingRunsCompleteWhenHoldersAreKilled() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                // A holder says so, and when it is through; a victim never is. What that leaves behind is no overlap once it is dead.
+                // Each holder logs when it begins and ends, but a victim never ends. The `busy` file that a victim
+                // leaves behind does not count as an overlap once its process is dead.
                 let script = """
                     cd '\(directory)'
                     echo "begin $ZKLOCK_TOKEN" >> log
@@ -79,14 +80,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(200))) func nothingIsCountedTwiceWhenHoldersAreKilledAtRandom()
+    @Test(.allowsForLateness(of: .milliseconds(200))) func counterHasNoDuplicatesWhenHoldersAreKilledAtRandom()
         async throws
     {
         let seed = UInt64.random(in: 0...9999)
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await withDirectory { directory in
-                // Two at a time would write the same number.
+                // Two concurrent holders would write the same number.
                 let script = """
                     cd '\(directory)'
                     last=$(tail -n 1 log 2>/dev/null | cut -d ' ' -f 1)
@@ -98,7 +99,7 @@ import ZooKeeperTestKit
                 let ends = try await withThrowingTaskGroup { group in
                     for number in 0..<20 {
                         let victim = number < 2 || Int.random(in: 0..<4, using: &generator) == 0
-                        // Before it writes, while, and behind.
+                        // Vary the delay so that the kill lands before, during or after the write.
                         let delay = Duration.milliseconds(
                             number < 2 ? 20 : Int.random(in: 0..<200, using: &generator))
                         group.addTask {
@@ -112,34 +113,35 @@ import ZooKeeperTestKit
                     }
                     return try await group.reduce(into: []) { $0.append($1) }
                 }
-                let through = ends.count { $0.status == 0 }
+                let completed = ends.count { $0.status == 0 }
                 let killed = ends.count { $0.status == 137 }
-                print("seed \(seed): \(through) of 20 were through, \(killed) killed")
+                print("seed \(seed): \(completed) of 20 completed, \(killed) killed")
                 #expect(
-                    killed > 0 && through + killed == 20, "\(ends.map(\.status)) \(ends.map(\.error)), seed \(seed)")
+                    killed > 0 && completed + killed == 20, "\(ends.map(\.status)) \(ends.map(\.error)), seed \(seed)")
                 let log = try String(contentsOfFile: "\(directory)/log", encoding: .utf8).split(separator: "\n")
                     .map { $0.split(separator: " ").compactMap { Int64($0) } }
                 #expect(log.map(\.first) == (0..<log.count).map { Int64($0 + 1) }, "\(log), seed \(seed)")
                 let tokens = log.compactMap(\.last)
                 #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 }, "\(log), seed \(seed)")
-                // Who was killed may have written before.
-                #expect((through...20).contains(log.count))
+                // A run that was killed may already have written its line.
+                #expect((completed...20).contains(log.count))
             }
         }
     }
 
     @Test(arguments: [["--shared"], ["--permits", "2"]])
-    func someHoldTogether(options: [String]) async throws {
+    func readersAndPermitHoldersRunConcurrently(options: [String]) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let run = ["run"] + options + ["/x", "--", "sh", "-c"]
             try await withDirectory { directory in
-                // The first runs until the second has begun, so they do so together.
+                // The first run continues until the second has run, which proves that they overlap.
                 let script = "echo ready; while ! [ -e '\(directory)/second' ]; do sleep 0.02; done"
                 let ended = try await zklock.run(run + [script]) { _ in
                     let second = try await zklock.run(run + ["echo second"])
                     #expect(second.status == 0 && second.output == "second\n", "\(second.error)")
-                    // Alone it cannot be had: by a writer; where there are so many permits, by whoever thinks there is one.
+                    // Exclusive access must fail: a writer finds the lock held, and `--permits 1` mismatches the permit
+                    // count.
                     let other = options == ["--shared"] ? [] : ["--permits", "1"]
                     let alone = try await zklock.runUntilServed(["run", "--try"] + other + ["/x", "--", "echo", "no"])
                     #expect(alone.status == (other == [] ? 124 : 125), "\(alone.error)")
@@ -151,7 +153,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func kazooWouldRecognizeIt() async throws {
+    @Test func recognizeKazooUsesKazooZnodeNames() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             let print = ["/x", "--", "sh", "-c", "echo $ZKLOCK_NODE"]

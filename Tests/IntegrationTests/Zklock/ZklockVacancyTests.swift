@@ -3,7 +3,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// `zklock test` and `zklock wait`, which look and do not take.
+/// `zklock test` and `zklock wait`, which inspect a lock without acquiring it.
 @Suite(.weighty) struct ZklockVacancyTests {
     private static let tests = """
         "$ZKLOCK" test /x; printf '%s ' $?
@@ -12,7 +12,7 @@ import ZooKeeperTestKit
         "$ZKLOCK" wait --shared --timeout 4s /x; printf '%s ' $?
         """
 
-    @Test(arguments: ["bash", "dash"]) func aLockIsHeldOrFree(shell: String) async throws {
+    @Test(arguments: ["bash", "dash"]) func exitStatusShowsWhetherTheLockIsHeld(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -25,16 +25,16 @@ import ZooKeeperTestKit
                 let reader = try await client.readWriteLock("/x").readLock.acquire()
                 #expect(try await Shell.run(shell, Self.tests, zklock).output == "0 1 124 0 ")
                 await reader.release()
-                // Nothing was taken, and nothing is left.
+                // The subcommands did not join the queue or leave any znodes behind.
                 #expect(try await client.queue(of: NodePath("/x")).entries == [])
             }
         }
-        let nobody = try await Shell.run(shell, "\"$ZKLOCK\" wait --timeout 200ms /x", Zklock(.quiet("127.0.0.1:1")))
-        #expect(nobody.status == 125 && nobody.error != "")
-        #expect(nobody.elapsed < .seconds(8))
+        let noServer = try await Shell.run(shell, "\"$ZKLOCK\" wait --timeout 200ms /x", Zklock(.quiet("127.0.0.1:1")))
+        #expect(noServer.status == 125 && noServer.error != "")
+        #expect(noServer.elapsed < .seconds(8))
     }
 
-    @Test func aSemaphoreIsHeldWhenNoPermitIsLeft() async throws {
+    @Test func semaphoreCountsAsHeldWhenNoPermitIsFree() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -50,7 +50,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func withoutTimeItOnlyLooks() async throws {
+    @Test func zeroTimeoutChecksWithoutWaiting() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             #expect(try await zklock.runUntilServed(["wait", "--timeout", "0", "/x"]).status == 0)
@@ -63,8 +63,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func waitingEndsWhenTheLockIsFree() async throws {
-        // One of its own, which counts watches.
+    @Test func waitExitsWhenTheLockIsReleased() async throws {
+        // Use a dedicated server, because the test counts all of the server's watches.
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
             let zklock = try Zklock(configuration)

@@ -3,10 +3,10 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Writes the messages of a run to standard error. Only ``flush(within:)`` waits for a reader.
+/// Writes a run's status messages to standard error. Only ``flush(within:)`` waits for output to be written.
 struct RunVoice {
     let level: RunPlan.Voice
-    /// Whether there is a line that is redrawn, for a person who waits at a terminal.
+    /// Whether to show a status line that is redrawn in place, which requires a terminal.
     let isLive: Bool
     let writer = MessageWriter()
 
@@ -25,17 +25,15 @@ struct RunVoice {
         error(text())
     }
 
-    /// Whether a line may be drawn right now. A person who types at the terminal while this job is in the background
-    /// must not find one there.
+    /// Whether the status line may be drawn right now. A background job must not draw it, because the user may be
+    /// typing at the terminal.
     var mayDraw: Bool { isLive && Terminal.isInForeground(STDERR_FILENO) }
 
     /// Shows `line` until the next message.
     func show(_ line: String) {
         guard mayDraw else { return }
-        var window = winsize()
-        let columns =
-            ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &window) == 0 && window.ws_col > 0 ? Int(window.ws_col) : 80
-        // A line that wraps could not be redrawn.
+        let columns = Terminal.columns(of: STDERR_FILENO)
+        // Truncate the line, because a line that wraps cannot be redrawn in place.
         writer.show(String(line.plain.prefix(columns: columns - 1)))
     }
 
@@ -49,21 +47,21 @@ struct RunVoice {
     }
 }
 
-/// Texts about a wait.
+/// Formats the messages shown while waiting for the lock.
 enum WaitingLine {
-    /// Returns the line for a person at a terminal.
+    /// Returns the status line for a terminal.
     static func text(_ queue: QueueSnapshot, own: NodePath?, waited: Duration) -> String {
         let ahead = own.flatMap(queue.ahead) ?? queue.entries.count
         let holder = queue.holder.map { ", held by \($0)" } ?? ""
         return "zklock: \(queue.path): \(ahead) ahead\(holder), waiting for \(waited.brief)"
     }
 
-    /// Returns the line for a person at a terminal if nothing is known of the queue.
+    /// Returns the status line for a terminal while there is no connection.
     static func text(_ path: NodePath, withoutConnectionTo servers: String, waited: Duration) -> String {
         "zklock: \(path): no connection to \(servers), waiting for \(waited.brief)"
     }
 
-    /// Returns the message for a log, which is written once.
+    /// Returns the one-time message that is printed when the status line cannot be drawn.
     static func announcement(_ queue: QueueSnapshot) -> String {
         "waiting for \(queue.path)" + (queue.holder.map { ", held by \($0)" } ?? "")
     }
