@@ -1,30 +1,32 @@
-/// What a contender asks for. It is a part of the contender's name, so a listing shows who may hold together with whom.
+/// The kind of access that a contender requests. The claim is encoded in the name of the contender's znode, so a
+/// listing of the queue shows which contenders may hold the lock at the same time.
 public enum Claim: Hashable, Sendable {
-    /// The whole lock, alone.
+    /// Exclusive access to the lock.
     case exclusive
-    /// The lock, together with other readers.
+    /// Access that is shared with other readers.
     case read
-    /// The whole lock, alone, with the right to become a reader in the same place.
+    /// Exclusive access that can be downgraded to read access without losing the position in the queue.
     case write
-    /// This many of a semaphore's permits.
+    /// The given number of a semaphore's permits.
     case permits(Int)
 }
 
-/// The naming of a contender's znode, for programs that use another library on the same path. The choice decides which
-/// libraries respect the contender. In any case, the names of all these libraries are recognised, and their contenders
-/// are waited for.
+/// The naming scheme for a contender's znode, for sharing a lock path with applications that use another library.
+///
+/// The scheme determines which other libraries recognize this library's contenders. Whichever scheme you choose, this
+/// library recognizes the contenders of all three libraries and waits for them.
 public enum ContenderNaming: Hashable, Sendable, CaseIterable {
-    /// The names of Apache Curator: `_c_<uuid>-lock-<number>`, and for a read/write lock `_c_<uuid>-__READ__<number>`
-    /// and `_c_<uuid>-__WRIT__<number>`. go-zookeeper respects the first of them, and so does kazoo with
-    /// `extra_lock_patterns=["lock-"]`.
+    /// Apache Curator's scheme: `_c_<uuid>-lock-<number>` for a mutex, and `_c_<uuid>-__READ__<number>` and
+    /// `_c_<uuid>-__WRIT__<number>` for a read-write lock. go-zookeeper recognizes the mutex name, and so does kazoo
+    /// when configured with `extra_lock_patterns=["lock-"]`.
     case curator
-    /// The names of kazoo: `<32 digits>__lock__<number>` for its `Lock` and `WriteLock`, and `<32
-    /// digits>__rlock__<number>` for its `ReadLock`. Curator and go-zookeeper do not respect these.
+    /// kazoo's scheme: `<32 digits>__lock__<number>` for its `Lock` and `WriteLock`, and `<32 digits>__rlock__<number>`
+    /// for its `ReadLock`. Curator and go-zookeeper do not recognize these names.
     case kazoo
-    /// The names of go-zookeeper: `_c_<32 digits>-lock-<number>`. Curator and kazoo treat them like Curator's.
+    /// go-zookeeper's scheme: `_c_<32 digits>-lock-<number>`. Curator and kazoo treat these names like Curator's.
     case goZookeeper
 
-    /// Returns the part of a name that identifies one attempt to enter.
+    /// Returns `uuid` in the form that this scheme uses in znode names.
     func identifier(_ uuid: String) -> String {
         self == .curator ? uuid : uuid.filter { $0 != "-" }
     }

@@ -1,16 +1,16 @@
 import ZooKeeper
 
-/// The name of a contender's znode. It consists of an identifier for the attempt to enter, a marker, and the number
-/// that the server appended.
+/// The name of a contender's znode. It consists of an identifier for the attempt to enter the queue, a marker for the
+/// claim, and the sequence number that the server appended.
 ///
-/// This library writes `_c_<uuid>-lock-<number>`, as Apache Curator does, so that programs in other languages can queue
-/// on the same path. Curator and go-zookeeper respect this name as it is, and kazoo does with
-/// `extra_lock_patterns=["lock-"]`. The names of these three libraries are understood (see ``ContenderNaming``). A
-/// semaphore's contender is named `_c_<uuid>-permits-<count>-<number>`.
+/// By default, this library writes `_c_<uuid>-lock-<number>` like Apache Curator, so that applications in other
+/// languages can queue on the same path. Curator and go-zookeeper recognize this name as it is, and kazoo does when
+/// configured with `extra_lock_patterns=["lock-"]`. The parser accepts the names of all three libraries (see
+/// ``ContenderNaming``). A semaphore's contender is named `_c_<uuid>-permits-<count>-<number>`.
 ///
-/// Nothing else is a contender, however similar the name. A program that keeps children of its own below a lock's path,
-/// such as `block-0000000000` or `lock-0000000000`, does not hold the lock by that. If these counted, the lock might
-/// never become free, since nobody would remove them.
+/// No other name counts as a contender, however similar it looks. An application may keep its own children under a
+/// lock's path, such as `block-0000000000` or `lock-0000000000`. If those counted, the lock might never become
+/// available, because no client would delete them.
 struct ContenderName: Hashable, Sendable {
     let string: String
     let sequence: SequenceNumber
@@ -18,17 +18,17 @@ struct ContenderName: Hashable, Sendable {
 
     private typealias Text = UnsafeBufferPointer<UInt8>
 
-    /// The prefix of the names of Curator and go-zookeeper.
-    private static let protection = Array("_c_".utf8)
-    /// The markers that follow the identifier: those of Curator, which a lock of kazoo's also has if it is renamed for
-    /// Curator, and those of kazoo itself.
+    /// The prefix that Curator and go-zookeeper put in front of the identifier.
+    private static let protectedPrefix = Array("_c_".utf8)
+    /// The markers that can follow the identifier. The first three are Curator's, and are also used by kazoo locks that
+    /// were adapted for Curator. The last two are kazoo's own.
     private static let markers: [(text: [UInt8], claim: Claim)] = [
         (Array("-lock-".utf8), .exclusive), (Array("-__READ__".utf8), .read), (Array("-__WRIT__".utf8), .write),
         (Array("__lock__".utf8), .exclusive), (Array("__rlock__".utf8), .read),
     ]
     private static let permits = Array("-permits-".utf8)
 
-    /// Parses a name; `nil` if it is not that of a contender.
+    /// Parses a znode name, or returns `nil` if it is not a contender's name.
     init?(_ string: String) {
         guard let (claim, number) = string.withBytes(Self.parse) else { return nil }
         self.string = string
@@ -36,11 +36,11 @@ struct ContenderName: Hashable, Sendable {
         sequence = SequenceNumber(rawValue: number)
     }
 
-    /// Parses byte by byte, since thousands of names are read at a time in a long queue.
+    /// Parses the raw bytes for speed, because a listing of a long queue contains thousands of names.
     private static func parse(_ text: Text) -> (claim: Claim, number: Int32)? {
-        let isProtected = has(protection, at: 0, text)
-        let start = isProtected ? protection.count : 0
-        // kazoo's identifier has no prefix, and no hyphens.
+        let isProtected = has(protectedPrefix, at: 0, text)
+        let start = isProtected ? protectedPrefix.count : 0
+        // kazoo's identifier has neither a prefix nor hyphens.
         guard let length = identifierLength(at: start, text), isProtected || length == 32,
             let (claim, end) = claim(at: start + length, isProtected, text),
             let number = number(from: end, text)
@@ -48,7 +48,8 @@ struct ContenderName: Hashable, Sendable {
         return (claim, number)
     }
 
-    /// Returns the length of the identifier: 36 for a UUID with hyphens, 32 for one without; `nil` if there is none.
+    /// Returns the length of the identifier, which is 36 for a UUID with hyphens and 32 for one without. Returns `nil`
+    /// if there is no valid identifier.
     private static func identifierLength(at start: Int, _ text: Text) -> Int? {
         // A marker and ten digits follow the identifier in every name.
         guard text.count > start + 36 else { return nil }
@@ -64,7 +65,7 @@ struct ContenderName: Hashable, Sendable {
         return hasHyphens && count == 28 && digits(from: 28) == 8 ? 36 : nil
     }
 
-    /// Returns the claim that the marker at `start` stands for, and where the marker ends.
+    /// Returns the claim that the marker at `start` represents, and the index at which the marker ends.
     private static func claim(at start: Int, _ isProtected: Bool, _ text: Text) -> (claim: Claim, end: Int)? {
         for marker in markers where has(marker.text, at: start, text) {
             return (marker.claim, start + marker.text.count)
@@ -76,8 +77,8 @@ struct ContenderName: Hashable, Sendable {
         return (.permits(count), end + 1)
     }
 
-    /// Returns the number at the end of a name. The server formats a signed 32-bit counter as "%010d", which gives ten
-    /// digits, or a minus sign and nine or ten digits.
+    /// Returns the sequence number at the end of a name. The server formats a signed 32-bit counter with "%010d", which
+    /// produces either ten digits or a minus sign followed by nine or ten digits.
     private static func number(from start: Int, _ text: Text) -> Int32? {
         let isNegative = hasHyphen(at: start, text)
         let first = isNegative ? start + 1 : start
@@ -98,8 +99,8 @@ struct ContenderName: Hashable, Sendable {
         index < text.count && text[index] == UInt8(ascii: "-")
     }
 
-    /// Returns the value of the digits from `start` on, and where they end. The value means nothing if there are more
-    /// than eighteen.
+    /// Returns the value of the digits that begin at `start`, and the index at which they end. The value is meaningless
+    /// if there are more than 18 digits.
     private static func magnitude(from start: Int, _ text: Text) -> (value: Int, end: Int) {
         var (value, end) = (0, start)
         while end < text.count, text[end].isDigit {
@@ -109,11 +110,11 @@ struct ContenderName: Hashable, Sendable {
         return (value, end)
     }
 
-    /// The largest number of digits in a count of permits, which is fewer than a sequence number has.
+    /// The maximum number of digits in a permit count. It is lower than the number of digits in a sequence number.
     private static var maximumCountLength: Int { 8 }
     static let maximumPermits = 99_999_999
 
-    /// Returns the name for the create request, to which the server appends the number.
+    /// Returns the name to use in the create request. The server appends the sequence number.
     static func prefix(uuid: String, claim: Claim = .exclusive, naming: ContenderNaming = .curator) -> String {
         switch claim {
         case .permits(let count): "_c_\(uuid)-permits-\(count)-"
@@ -125,23 +126,23 @@ struct ContenderName: Hashable, Sendable {
         }
     }
 
-    /// The identifier of the attempt to enter.
+    /// The identifier of the attempt to enter the queue.
     var uuid: String {
         string.withBytes { text in
-            let start = Self.has(Self.protection, at: 0, text) ? Self.protection.count : 0
+            let start = Self.has(Self.protectedPrefix, at: 0, text) ? Self.protectedPrefix.count : 0
             let length = Self.identifierLength(at: start, text) ?? 0
             return String(decoding: text[start..<start + length], as: UTF8.self)
         }
     }
 
-    /// Returns whether this node belongs to the attempt to enter with this `uuid`.
+    /// Returns whether this znode was created by the attempt with the given `uuid`.
     func belongs(to uuid: String) -> Bool { Self.isName(string, of: uuid) }
 
-    /// Returns the same for a name that is known to be a contender's.
+    /// Returns whether `name`, which must be a contender's name, contains the given `uuid` as its identifier.
     static func isName(_ name: String, of uuid: String) -> Bool {
         name.withBytes { text in
             uuid.withBytes { uuid in
-                let start = text.starts(with: protection) ? protection.count : 0
+                let start = text.starts(with: protectedPrefix) ? protectedPrefix.count : 0
                 let end = start + uuid.count
                 guard end < text.count, text[end] == UInt8(ascii: "-") || text[end] == UInt8(ascii: "_") else {
                     return false
@@ -151,19 +152,20 @@ struct ContenderName: Hashable, Sendable {
         }
     }
 
-    /// Returns whether this contender is ahead of `other`: by number, or by name if both have the same number.
+    /// Returns whether this contender is ahead of `other`, comparing sequence numbers first and names second.
     func precedes(_ other: ContenderName) -> Bool {
         sequence == other.sequence ? string < other.string : sequence.precedes(other.sequence)
     }
 
-    /// The naming that this name follows.
+    /// The naming scheme that this name follows.
     var naming: ContenderNaming {
-        guard string.utf8.starts(with: Self.protection) else { return .kazoo }
-        return string.utf8.dropFirst(Self.protection.count + 8).first == UInt8(ascii: "-") ? .curator : .goZookeeper
+        guard string.utf8.starts(with: Self.protectedPrefix) else { return .kazoo }
+        return string.utf8.dropFirst(Self.protectedPrefix.count + 8).first == UInt8(ascii: "-")
+            ? .curator : .goZookeeper
     }
 
-    /// The name of the reader that takes this writer's place. It has the writer's own number, as in Curator. `nil` for
-    /// a name that Curator would not give a writer.
+    /// The name of the reader's znode that replaces this writer's in a downgrade. As in Curator, it keeps the writer's
+    /// sequence number. The value is `nil` unless this is a Curator-style writer name.
     var downgraded: String? {
         guard claim == .write, let marker = string.range(ofLast: "__WRIT__") else { return nil }
         return string.replacingCharacters(in: marker, with: "__READ__")
@@ -174,22 +176,23 @@ extension UInt8 {
     fileprivate var isDigit: Bool { self >= UInt8(ascii: "0") && self <= UInt8(ascii: "9") }
 }
 
-/// Eight characters in one word, which are compared at once, since the names of long queues are read again and again.
+/// Treats a word as repeated ASCII characters and tests them in parallel, because the names in long queues are parsed
+/// repeatedly.
 extension UInt64 {
-    /// How many of the characters are hexadecimal digits.
+    /// The number of characters that are hexadecimal digits.
     fileprivate var hexadecimalDigits: Int {
-        let lowercase = self | Self.eight(0x20)
+        let lowercase = self | Self.repeated(0x20)
         let digits = above(UInt8(ascii: "0") - 1) & ~above(UInt8(ascii: "9"))
         let letters = lowercase.above(UInt8(ascii: "a") - 1) & ~lowercase.above(UInt8(ascii: "f"))
-        return ((digits | letters) & ~self & Self.eight(0x80)).nonzeroBitCount
+        return ((digits | letters) & ~self & Self.repeated(0x80)).nonzeroBitCount
     }
 
-    /// Sets the highest bit of each character that is above `limit`. The other bits mean nothing.
+    /// Sets the high bit of each character that is greater than `limit`. The other bits are unspecified.
     private func above(_ limit: UInt8) -> UInt64 {
-        (self & Self.eight(0x7F)) + Self.eight(0x7F - limit)
+        (self & Self.repeated(0x7F)) + Self.repeated(0x7F - limit)
     }
 
-    private static func eight(_ character: UInt8) -> UInt64 { 0x0101_0101_0101_0101 * UInt64(character) }
+    private static func repeated(_ character: UInt8) -> UInt64 { 0x0101_0101_0101_0101 * UInt64(character) }
 }
 
 extension String {
@@ -207,7 +210,8 @@ extension String {
     }
 }
 
-/// The number that the server gives a sequential znode: a signed 32-bit counter of the parent, which wraps around.
+/// The sequence number that the server appends to a sequential znode. It comes from a signed 32-bit counter in the
+/// parent, which wraps around.
 struct SequenceNumber: Hashable, Sendable {
     let rawValue: Int32
 
@@ -217,14 +221,14 @@ struct SequenceNumber: Hashable, Sendable {
         self.rawValue = rawValue
     }
 
-    /// Takes the number from a contender's name; `nil` for any other name.
+    /// Extracts the sequence number from a contender's name, or returns `nil` for any other name.
     init?(ofName name: String) {
         guard let number = ContenderName(name)?.sequence else { return nil }
         self = number
     }
 
-    /// Returns whether this number comes before `other`, by serial number arithmetic (RFC 1982). The result is right
-    /// even across the wrap, as long as the two are less than 2^31 apart.
+    /// Returns whether this number comes before `other`, using serial number arithmetic (RFC 1982). The result is
+    /// correct even across a wraparound, as long as the two numbers are less than 2^31 apart.
     func precedes(_ other: SequenceNumber) -> Bool {
         rawValue &- other.rawValue < 0
     }

@@ -1,20 +1,21 @@
-/// The data of a lock's path. Either this library has written it, and uses it to record the last head, or it is none of
-/// this library's business.
+/// The data of a lock's parent znode. If this library wrote the data, it uses it to record the last head. Any other
+/// data is left untouched.
 ///
-/// `zookeeper-locks` in the first line marks data that this library has written. A contender that has found other data
-/// there never writes to it. It reads the data once, while it waits, so it may overwrite what somebody stores there
-/// after that: the path of a lock that this library has created is no place for other data.
+/// Data written by this library has `zookeeper-locks` in its first line. A contender that finds other data never writes
+/// to the parent. However, it checks the data only once, while waiting, so it may overwrite data that another client
+/// stores later. Do not store application data in a lock path that this library created.
 enum ParentData: Hashable, Sendable {
     case foreign
     /// Data that this library has written.
     ///
-    /// `lastHead` is the last contender that had to wait, held the lock and released it. It is gone, and so is
-    /// everybody who was ahead of it. `permits` is the number of permits if the path belongs to a semaphore.
+    /// `lastHead` is the last contender that had to wait for the lock, held it and then released it. That contender and
+    /// all contenders ahead of it have left the queue. `permits` is the number of permits if the path belongs to a
+    /// semaphore.
     case ours(lastHead: ContenderName?, permits: Int? = nil)
 
     private static let mark = "zookeeper-locks 1"
 
-    /// The data that a lock's path is created with.
+    /// The initial data of a lock's parent znode.
     static let empty = Array((mark + "\n").utf8)
 
     static func recording(_ head: String) -> [UInt8] { Array("\(mark)\nhead \(head)\n".utf8) }
@@ -42,8 +43,8 @@ enum ParentData: Hashable, Sendable {
     private static let head = Array("head ".utf8)
     private static let permits = Array("permits ".utf8)
 
-    /// Returns what follows `key` in the first line that begins with it. Works byte by byte, since every contender that
-    /// waits reads this once or twice.
+    /// Returns the rest of the first line that begins with `key`. This works on raw bytes for speed, because every
+    /// waiter reads the parent's data once or twice.
     static func value(of key: [UInt8], in data: [UInt8]) -> String? {
         var start = empty.count
         while start < data.count {

@@ -1,6 +1,6 @@
-/// Creates random UUIDs as text: version 4 of RFC 9562, in lower case.
+/// Generates random UUIDs (RFC 9562, version 4) as lowercase strings.
 ///
-/// Each acquire needs one. The standard library's generator takes a single system call for it, while Foundation's
+/// Every acquire needs a UUID. The standard library's generator makes a single system call for it, whereas Foundation's
 /// `UUID` opens, reads and closes a file.
 enum RandomUUID {
     private static let digits = Array("0123456789abcdef".utf8)
@@ -10,7 +10,7 @@ enum RandomUUID {
         return text(generator.next(), generator.next())
     }
 
-    /// Returns the UUID with these first and last 64 bits, apart from the bits for the version and the variant.
+    /// Formats the two 64-bit halves as a UUID, overwriting the version and variant bits.
     static func text(_ first: UInt64, _ last: UInt64) -> String {
         let (first, last) = (first & ~0xf000 | 0x4000, last & ~(0b11 << 62) | 0b10 << 62)
         return String(unsafeUninitializedCapacity: 36) { buffer in

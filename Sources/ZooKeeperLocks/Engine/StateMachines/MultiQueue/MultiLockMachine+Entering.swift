@@ -2,69 +2,71 @@ import ZooKeeper
 
 // MARK: - Entering the queues
 
-/// Entering all queues, and finding out what has happened if the answer is lost.
+/// Handles entering all queues, and recovering when the response to the entry transaction is lost.
 extension MultiLockMachine {
-    mutating func enter(_ uuid: String, _ isConnected: Bool, _ isVacant: Bool) {
+    mutating func enter(_ uuid: String, _ isConnected: Bool, _ expectsEmptyQueue: Bool) {
         switch phase {
         case .idle, .betweenSessions: break
-        // The contender was given up before there was a session.
+        // The caller stopped waiting before a session was available.
         case .ended: return actions.append(.end)
         default: return
         }
         guard departure == nil else { return finish() }
         self.uuid = uuid
         self.isConnected = isConnected
-        self.isVacant = isVacant
+        self.isVacant = expectsEmptyQueue
         begin(.enter)
     }
 
     mutating func created(_ result: Result<Entered, RequestFailure>, _ isFirst: Bool) {
-        guard case .entering(_, var look) = phase else { return }
-        if isVacant { complete(&look, after: result, isFirst) }
-        become(.entering(created: result, look))
-        judgeEntry()
+        guard case .entering(_, var listings) = phase else { return }
+        if isVacant { complete(&listings, after: result, isFirst) }
+        become(.entering(created: result, listings))
+        handleCreateResult()
     }
 
-    /// Fills in the listings that follow from the answer to the creation. If none do, the queues have to be listed
-    /// after all.
-    private mutating func complete(_ look: inout Look, after created: Result<Entered, RequestFailure>, _ isFirst: Bool)
-    {
+    /// Fills in the listings that the create response implies. If it implies none, this requests real listings.
+    private mutating func complete(
+        _ listings: inout Look, after created: Result<Entered, RequestFailure>, _ isFirst: Bool
+    ) {
         isVacant = false
         switch created {
-        case .success(let entered) where isFirst: look.listed = entered.names.map { .success([$0]) }
-        case .failure(let failure): look.listed = Array(repeating: .failure(failure), count: count)
+        case .success(let entered) where isFirst: listings.listed = entered.names.map { .success([$0]) }
+        case .failure(let failure): listings.listed = Array(repeating: .failure(failure), count: count)
         case .success: actions.append(.list(step: step))
         }
     }
 
-    mutating func looked(_ note: (inout Look) -> Void) {
+    mutating func looked(_ update: (inout Look) -> Void) {
         switch phase {
-        case .entering(let created, var look):
-            note(&look)
-            become(.entering(created: created, look))
-            judgeEntry()
-        case .recovering(let passed, var look, let isSecondLook):
-            note(&look)
-            become(.recovering(passed: passed, look, isSecondLook: isSecondLook))
-            judgeRecovery()
+        case .entering(let created, var listings):
+            update(&listings)
+            become(.entering(created: created, listings))
+            handleCreateResult()
+        case .recovering(let flushed, var listings, let isSecondCheck):
+            update(&listings)
+            become(.recovering(flushed: flushed, listings, isSecondCheck: isSecondCheck))
+            handleRecoveryResult()
         default:
             break
         }
     }
 
-    private mutating func judgeEntry() {
-        guard case .entering(let created?, let look) = phase, look.all != nil else { return }
+    private mutating func handleCreateResult() {
+        guard case .entering(let created?, let listings) = phase, listings.all != nil else { return }
         switch created {
         case .success(let entered) where entered.names.count != count:
-            fail(RequestFailure(.internalInconsistency, detail: "an answer of the wrong kind"), "commit")
+            fail(
+                RequestFailure(.internalInconsistency, detail: "the server's response has an unexpected type"), "commit"
+            )
         case .success(let entered):
-            identify(entered, look)
+            handleEntered(entered, listings)
         case .failure(let failure) where failure.outcomeIsUnknown:
-            begin(.recover(isSecondLook: false))
+            begin(.recover(isSecondCheck: false))
         case .failure where departure != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
-            // The transaction names only the first parent that is missing, and there may be more.
+            // The transaction reports only the first missing parent, so create all of them.
             parentAttempts < QueueMachine.maximumParentAttempts ? begin(.makeParents) : fail(failure, "create")
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
@@ -93,43 +95,44 @@ extension MultiLockMachine {
         }
     }
 
-    /// Continues when all queues are entered, under these names.
-    private mutating func identify(_ entered: Entered, _ look: Look) {
+    /// Continues once the contender has a znode in every queue, first reading the transaction ID if it is not known.
+    private mutating func handleEntered(_ entered: Entered, _ listings: Look) {
         guard departure == nil else { return leave(nodes(named: entered.names)) }
-        if let czxid = entered.czxid { return takePlaces(entered.names, look, czxid: czxid) }
+        if let czxid = entered.czxid { return checkLayoutAndWait(entered.names, listings, czxid: czxid) }
         step += 1
-        become(.identifying(names: entered.names, look))
+        become(.identifying(names: entered.names, listings))
         actions.append(.identify(Node(queue: 0, name: entered.names[0]), step: step))
     }
 
     mutating func identified(_ result: Result<(czxid: Int64, isOurs: Bool), RequestFailure>) {
-        guard case .identifying(let names, let look) = phase else { return }
+        guard case .identifying(let names, let listings) = phase else { return }
         switch result {
         case .success((let czxid, isOurs: true)):
-            takePlaces(names, look, czxid: czxid)
+            checkLayoutAndWait(names, listings, czxid: czxid)
         case .success:
             fail(
-                RequestFailure(.internalInconsistency, detail: "\(names[0]) belongs to another session"), "exists",
+                RequestFailure(.internalInconsistency, detail: "znode \(names[0]) belongs to another session"),
+                "exists",
                 leaving: names)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            // The listings from the lost connection may be out of date.
-            retryLater(.recover(isSecondLook: false))
+            // Recover with new listings, because those from the lost connection may be out of date.
+            retryLater(.recover(isSecondCheck: false))
         case .failure(let failure) where failure.code == .noNode:
-            begin(.recover(isSecondLook: false))
+            begin(.recover(isSecondCheck: false))
         case .failure(let failure):
             fail(failure, "exists", leaving: names)
         }
     }
 
-    private mutating func takePlaces(_ names: [String], _ look: Look, czxid: Int64) {
-        guard let listed = look.all, case .some(let found) = look.layout else { return }
+    private mutating func checkLayoutAndWait(_ names: [String], _ listings: Look, czxid: Int64) {
+        guard let listed = listings.all, case .some(let found) = listings.layout else { return }
         switch found {
         case .success(layout): place(names, listed, czxid: czxid)
         case .success(let other):
             departure = layout.map { .stripesDisagree(expected: $0, found: other) }
             leave(nodes(named: names))
-        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondLook: false))
-        case .failure(let failure) where failure.code == .noNode: begin(.recover(isSecondLook: false))
+        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: false))
+        case .failure(let failure) where failure.code == .noNode: begin(.recover(isSecondCheck: false))
         case .failure(let failure): fail(failure, "get", leaving: names)
         }
     }
@@ -144,19 +147,21 @@ extension MultiLockMachine {
         names.isEmpty ? finish() : leave(nodes(named: names))
     }
 
-    // MARK: Recovery from a lost answer
+    // MARK: Recovering from a lost response
 
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
-        guard case .recovering(_, let look, let isSecondLook) = phase else { return }
-        become(.recovering(passed: result, look, isSecondLook: isSecondLook))
-        judgeRecovery()
+        guard case .recovering(_, let listings, let isSecondCheck) = phase else { return }
+        become(.recovering(flushed: result, listings, isSecondCheck: isSecondCheck))
+        handleRecoveryResult()
     }
 
-    private mutating func judgeRecovery() {
-        guard case .recovering(let passed?, let look, let isSecondLook) = phase, let listed = look.all else { return }
-        // An error is an answer too, since a quorum has agreed to it like to any other write.
-        if case .failure(let failure) = passed, failure.isTransient {
-            return retryLater(.recover(isSecondLook: isSecondLook))
+    private mutating func handleRecoveryResult() {
+        guard case .recovering(let flushed?, let listings, let isSecondCheck) = phase, let listed = listings.all else {
+            return
+        }
+        // A permanent error also completes the flush, because a quorum agrees on it as on any other write.
+        if case .failure(let failure) = flushed, failure.isTransient {
+            return retryLater(.recover(isSecondCheck: isSecondCheck))
         }
         var found: [Node] = []
         for (queue, result) in listed.enumerated() {
@@ -166,7 +171,7 @@ extension MultiLockMachine {
                     .map { Node(queue: queue, name: $0) }
             case .failure(let failure) where failure.code == .noNode: break
             case .failure(let failure) where failure.isTransient:
-                return retryLater(.recover(isSecondLook: isSecondLook))
+                return retryLater(.recover(isSecondCheck: isSecondCheck))
             case .failure(let failure):
                 let prefix = policy.prefix(uuid: uuid)
                 actions.append(.leaveBehind(Node(queue: queue, name: prefix), failure))
@@ -175,32 +180,32 @@ extension MultiLockMachine {
             }
         }
         attempts = 0
-        judgeRecovery(found, look, isSecondLook)
+        handleRecoveryResult(found, listings, isSecondCheck)
     }
 
-    private mutating func judgeRecovery(_ found: [Node], _ look: Look, _ isSecondLook: Bool) {
+    private mutating func handleRecoveryResult(_ found: [Node], _ listings: Look, _ isSecondCheck: Bool) {
         if departure != nil {
-            guard found.isEmpty, !isSecondLook else { return leave(found) }
-            become(.resting(.recover(isSecondLook: true)))
+            guard found.isEmpty, !isSecondCheck else { return leave(found) }
+            become(.resting(.recover(isSecondCheck: true)))
             return pause(.untilStragglersAreGone)
         }
         if found.isEmpty { return begin(.enter) }
-        // If there is one node in each queue, the transaction was executed, and nobody has touched what it created.
+        // Exactly one znode in each queue means that the transaction succeeded and that its znodes are intact.
         guard found.map(\.queue) == Array(0..<count) else { return leave(found, isReturning: true) }
-        identify(Entered(names: found.map(\.name)), look)
+        handleEntered(Entered(names: found.map(\.name)), listings)
     }
 }
 
 // MARK: - The entry transaction
 
-/// The transaction that enters all queues, and its answer.
+/// Builds the transaction that enters all queues.
 extension MultiLockMachine {
-    /// Returns the operations that create one node in each queue.
+    /// Returns the operations that create one znode in each queue.
     ///
-    /// If there are several queues, another node follows that nobody ever sees: it is created, written to and deleted.
-    /// The answer to the write contains the id of the transaction, which the answer to a creation in a transaction
-    /// lacks. That saves the round trip of asking for it. If there is only one queue, the answer to the creation
-    /// contains the id.
+    /// With several queues, the transaction also creates, writes to and deletes a temporary znode that no other client
+    /// ever sees. Inside a transaction, the result of a write includes the transaction ID but the result of a create
+    /// does not, so this saves the round trip of reading the ID. With a single queue, the response to the plain create
+    /// request includes the ID.
     static func entry(
         _ paths: [NodePath], uuid: String, policy: QueuePolicy, record: [UInt8], acl: [ACL]
     ) -> [Transaction.Operation] {
@@ -210,16 +215,16 @@ extension MultiLockMachine {
                 path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
         }
         guard paths.count > 1 else { return operations }
-        let passing = paths[0].appending(unchecked: "_t_\(uuid)")
-        operations.append(.create(passing, data: [], mode: .ephemeral, acl: [.open]))
-        operations.append(.set(passing, data: [], version: nil))
-        operations.append(.delete(passing, version: nil))
+        let temporary = paths[0].appending(unchecked: "_t_\(uuid)")
+        operations.append(.create(temporary, data: [], mode: .ephemeral, acl: [.open]))
+        operations.append(.set(temporary, data: [], version: nil))
+        operations.append(.delete(temporary, version: nil))
         return operations
     }
 }
 
 extension MultiLockMachine.Entered {
-    /// Reads the answer to the transaction; `nil` if it is of the wrong kind.
+    /// Parses the response to the transaction, or returns `nil` if the response has an unexpected type.
     init?(_ reply: Reply, count: Int) {
         switch reply {
         case .created(let path, let stat) where count == 1:

@@ -2,9 +2,9 @@ import ZooKeeper
 
 // MARK: - Waiting and holding
 
-/// Waiting in all queues, each with a machine of its own, until this contender is at the head of every queue.
+/// Handles waiting in all queues, each with its own machine, until the contender is at the head of every queue.
 extension MultiLockMachine {
-    /// The contender's nodes, one in each queue.
+    /// The contender's znodes, one for each queue.
     var nodes: [Node] {
         queues.indices.compactMap { queue in places[queue].map { Node(queue: queue, name: $0) } }
     }
@@ -16,7 +16,7 @@ extension MultiLockMachine {
         revocation = nil
     }
 
-    /// Takes the places in all queues, and creates a machine for each queue.
+    /// Creates a machine for each queue and starts it with the contender's znode and the queue's listing.
     mutating func place(_ names: [String], _ listed: [Result<QueueListing, RequestFailure>], czxid: Int64) {
         attempts = 0
         parentAttempts = 0
@@ -26,32 +26,32 @@ extension MultiLockMachine {
         for (queue, name) in names.enumerated() {
             var machine = QueueMachine(
                 onlyIfAvailable: onlyIfAvailable, isPlaced: !rules.reentersAlone, policy: policy)
-            // Answers to the questions of earlier machines are not meant for this one.
+            // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
             queues.append(machine)
             places[queue] = name
         }
         for (queue, name) in names.enumerated() {
             let own = QueueMachine.Own(name: name, czxid: czxid)
-            tell(.placed(own, uuid: uuid, isConnected: isConnected, listed[queue]), to: queue)
+            deliver(.placed(own, uuid: uuid, isConnected: isConnected, listed[queue]), to: queue)
         }
-        judgeQueues()
+        evaluateQueues()
     }
 
     mutating func pass(_ event: QueueMachine.Event, to queue: Int) {
         guard queues.indices.contains(queue) else { return }
-        tell(event, to: queue)
-        judgeQueues()
+        deliver(event, to: queue)
+        evaluateQueues()
     }
 
-    private mutating func passToAll(_ event: QueueMachine.Event) {
-        for queue in queues.indices { tell(event, to: queue) }
-        judgeQueues()
+    private mutating func forwardToAll(_ event: QueueMachine.Event) {
+        for queue in queues.indices { deliver(event, to: queue) }
+        evaluateQueues()
     }
 
-    /// Passes an event to the machine of one queue. That machine is always told that the lease is valid. Whether it is
-    /// gets checked once, when the contender is at the head of all queues.
-    private mutating func tell(_ event: QueueMachine.Event, to queue: Int) {
+    /// Delivers an event to the machine of one queue. That machine always sees a valid lease, because the real lease is
+    /// checked only once, when the contender is at the head of all queues.
+    private mutating func deliver(_ event: QueueMachine.Event, to queue: Int) {
         if rules.reentersAlone, case .created(.success(let own), _) = event { places[queue] = own.name }
         for action in queues[queue].handle(event) {
             switch action {
@@ -61,7 +61,7 @@ extension MultiLockMachine {
             case .displaced:
                 isDisplaced = true
             case .lose(let reason):
-                // The node at the head of the queue is gone.
+                // Our znode at the head of this queue has been deleted.
                 isHeld ? lose(reason) : (isDisplaced = true)
             case .tellRevocation(let request):
                 revocation = request
@@ -72,7 +72,7 @@ extension MultiLockMachine {
                 if rules.reentersAlone { actions.append(.inQueue(queue, action)) }
             case .poke, .replace, .tellDowngrade, .prove, .delete, .yield, .depart, .awaitSession,
                 .leaveBehind, .cannotPoke, .end:
-                // What concerns all queues is decided for all of them together.
+                // Ignored, because this machine makes these decisions for all queues together.
                 break
             }
         }
@@ -85,22 +85,21 @@ extension MultiLockMachine {
         }
     }
 
-    /// Decides what a change in one queue means for all of them.
-    private mutating func judgeQueues() {
+    /// Decides how to proceed after the state of any queue has changed.
+    private mutating func evaluateQueues() {
         guard isInQueues else { return }
         if let queue = queues.firstIndex(where: { $0.departure != nil }) {
             departure = queues[queue].departure
             culprit = queue
             return leave(nodes)
         }
-        // Some of the nodes are gone, or there is a second one in a queue. The contender looks for its nodes, gives up
-        // all places, and enters again.
-        if isDisplaced { return begin(.recover(isSecondLook: false)) }
+        // A znode is missing or has a duplicate. Find the remaining znodes, delete them and enter all queues again.
+        if isDisplaced { return begin(.recover(isSecondCheck: false)) }
         guard case .waiting = phase, heads.count == count else { return }
-        // Where the contender came to the head earlier, its node has to be watched in this connection. Otherwise the
-        // node may be gone.
-        let isSure = heads.allSatisfy { newHeads.contains($0) || queues[$0].watchesOwnNode }
-        isSure && leaseIsValid ? grant() : begin(.prove)
+        // In queues where the contender became the head earlier, its znode must be watched in the current connection.
+        // Otherwise the znode could have been deleted unnoticed.
+        let nodesAreKnownToExist = heads.allSatisfy { newHeads.contains($0) || queues[$0].watchesOwnNode }
+        nodesAreKnownToExist && leaseIsValid ? grant() : begin(.prove)
     }
 
     private mutating func grant() {
@@ -118,7 +117,7 @@ extension MultiLockMachine {
             become(.resting(.prove))
             pause(.untilNextProof)
         case .failure(let failure) where failure.code == .noNode:
-            begin(.recover(isSecondLook: false))
+            begin(.recover(isSecondCheck: false))
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             retryLater(.prove)
         case .failure(let failure):
@@ -132,15 +131,15 @@ extension MultiLockMachine {
 
     mutating func connected() {
         isConnected = true
-        passToAll(.connected)
+        forwardToAll(.connected)
         if case .stalled(let next) = phase { begin(next) }
         removeStrays()
     }
 
     mutating func suspended() {
         isConnected = false
-        passToAll(.suspended)
-        // The clean-up may take as long as the session lasts, and nobody should have to wait for that.
+        forwardToAll(.suspended)
+        // The clean-up may take until the session ends, so do not make callers wait for it.
         depart()
     }
 
@@ -158,9 +157,9 @@ extension MultiLockMachine {
             finish()
         case _ where departure != nil:
             finish()
-        // As in ``QueueMachine/sessionEnded(_:)``.
+        // See the explanation in ``QueueMachine/sessionEnded(_:)``.
         case _ where code == .sessionExpired || code == .authenticationFailed && isInQueues:
-            // All places are lost, and are taken again together.
+            // All positions are lost. The contender enters all queues together in the next session.
             forgetPlaces()
             become(.betweenSessions)
             actions.append(.awaitSession)
@@ -191,8 +190,8 @@ extension MultiLockMachine {
         var isHeld: Bool
     }
 
-    /// The nodes whose existence the session should keep proving. For a holder, these are all of its nodes. For a
-    /// contender that may be granted the lock soon, one is enough, since only the session matters.
+    /// The znodes whose existence the session's heartbeats should check. For a holder, this includes all of its znodes.
+    /// For a contender that may be granted the lock soon, one is enough, because only the session needs to be verified.
     var provenNode: ProvenNode? {
         switch phase {
         case .held(isLost: false): ProvenNode(nodes: nodes, isHeld: true)
@@ -203,7 +202,7 @@ extension MultiLockMachine {
         }
     }
 
-    /// The nodes that the contender waits for.
+    /// The znodes that the contender is waiting for.
     var awaited: [Node] {
         guard case .waiting = phase else { return [] }
         return queues.indices.compactMap { queue in queues[queue].awaited.map { Node(queue: queue, name: $0) } }
@@ -211,7 +210,8 @@ extension MultiLockMachine {
 }
 
 extension QueueMachine {
-    /// Whether the own node is watched in this connection, so that its removal would have been reported.
+    /// Whether the contender's znode is watched in the current connection, so that its deletion would have been
+    /// reported.
     fileprivate var watchesOwnNode: Bool {
         guard case .held(let own, _) = phase else { return false }
         return watches[own.name] == .set
@@ -220,8 +220,8 @@ extension QueueMachine {
 
 // MARK: - Leaving the queues
 
-/// Leaving all queues. The contender removes its own nodes and no others: all in one transaction, or one by one if some
-/// are already gone. It goes on until all of them are gone or the session is.
+/// Handles leaving all queues. The contender deletes only its own znodes, in one transaction or, if some are already
+/// missing, one at a time. It retries until all of them are deleted or the session ends.
 extension MultiLockMachine {
     mutating func giveUp(_ reason: QueueMachine.Departure) {
         guard departure == nil else { return }
@@ -239,7 +239,7 @@ extension MultiLockMachine {
             departure = reason
             finish()
         case .entering, .recovering, .stalled(.recover), .resting(.recover), .leaving(isReturning: true):
-            // There may be nodes, which is known only when the answer arrives.
+            // Znodes may exist, but that is not known until the response arrives.
             departure = reason
             if !isConnected { depart() }
         }
@@ -257,7 +257,7 @@ extension MultiLockMachine {
     }
 
     mutating func leave(_ nodes: [Node], recording: [Int] = [], isReturning: Bool = false) {
-        remember()
+        recordPosition()
         let first = queues.indices.filter { queues[$0].firstNode != nil }
         forgetPlaces()
         become(.leaving(isReturning: isReturning))
@@ -267,15 +267,15 @@ extension MultiLockMachine {
         if !isConnected { depart() }
     }
 
-    /// Records how far the contender has come, for a caller that waited in vain.
-    private mutating func remember() {
+    /// Records the contender's position, to report to a caller that does not get the lock.
+    private mutating func recordPosition() {
         guard let queue = culprit ?? queues.indices.first(where: { !heads.contains($0) }),
             queues.indices.contains(queue), let ahead = queues[queue].lastLook
         else { return }
         lastLook = (queue, ahead)
     }
 
-    // MARK: Removal of nodes
+    // MARK: Deleting znodes
 
     mutating func removedAll(_ result: Result<Void, RequestFailure>) {
         guard case .leaving = phase else { return }
@@ -287,7 +287,8 @@ extension MultiLockMachine {
             attempts += 1
             pause(.backOff(attempt: attempts))
         case .failure:
-            // One of the nodes was already gone, or the contender may not write to a parent.
+            // Either a znode was already missing or the contender has no permission to write to a parent. Delete the
+            // znodes one at a time.
             for node in strays.keys { strays[node] = false }
             removeStrays()
         }
@@ -307,7 +308,7 @@ extension MultiLockMachine {
         case .success:
             strays[node] = nil
         case .failure(let failure) where failure.code == .noNode:
-            // This is also the answer to a second request, if the answer to the first was lost.
+            // A retry also returns `noNode` if the first request succeeded but its response was lost.
             strays[node] = nil
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             strays[node] = false
@@ -328,7 +329,7 @@ extension MultiLockMachine {
     // MARK: End
 
     mutating func finish() {
-        remember()
+        recordPosition()
         forgetPlaces()
         depart()
         become(.ended)
@@ -336,8 +337,8 @@ extension MultiLockMachine {
     }
 
     mutating func depart() {
-        guard let departure, !hasDeparted else { return }
+        guard let reason = departure, !hasDeparted else { return }
         hasDeparted = true
-        actions.append(.depart(departure, queue: culprit ?? lastLook?.queue, lastLook?.ahead))
+        actions.append(.depart(reason, queue: culprit ?? lastLook?.queue, lastLook?.ahead))
     }
 }

@@ -1,24 +1,24 @@
 import ZooKeeper
 
-/// The way of one contender through several queues at once. Like ``QueueMachine``, this is a pure value: events in,
-/// actions out.
+/// The state machine that takes one contender through several queues at the same time. Like ``QueueMachine``, it is a
+/// pure value that turns events into actions.
 ///
-/// One transaction creates a node in every queue. So a single number, the id of the transaction, orders two contenders
-/// in the same way in all queues. Whoever is ahead in one queue is ahead in all queues that the two have in common, and
-/// contenders never wait for each other in a circle.
+/// A single transaction creates a znode in every queue, so the transaction ID orders any two contenders the same way in
+/// all queues. A contender that is ahead in one queue is ahead in every queue that the two share, which rules out
+/// deadlock.
 ///
-/// This is true only if all nodes are created together, while nothing is held. So a contender that loses its place in
-/// one queue gives up its places in all of them, and a new transaction takes all places again, at the end. The machine
-/// of a single queue is *placed*, and never enters by itself.
+/// This holds only if all znodes are created together, while the contender holds none of the locks. A contender that
+/// loses its position in one queue therefore leaves all of them, and enters them again at the end with a new
+/// transaction. The machines of the individual queues never enter by themselves.
 ///
-/// The contender waits in each queue with a ``QueueMachine`` of its own, so others in the queue see a contender like
-/// any other. It holds the lock when it is at the head of every queue.
+/// The contender waits in each queue with a separate ``QueueMachine``, so it looks like an ordinary contender to other
+/// clients. It holds the lock once it is at the head of every queue.
 struct MultiLockMachine: Sendable {
-    /// What the transaction that enters all queues has created.
+    /// The result of the transaction that enters all queues.
     struct Entered: Hashable, Sendable {
-        /// The names of the nodes, one in each queue.
+        /// The names of the znodes, one for each queue.
         var names: [String]
-        /// The id of the transaction, which all nodes have in common; `nil` if the answer did not contain it.
+        /// The ID of the transaction, which all the znodes share, or `nil` if the response did not contain it.
         var czxid: Int64?
     }
 
@@ -29,11 +29,10 @@ struct MultiLockMachine: Sendable {
     }
 
     enum Event: Sendable {
-        /// Enter all queues in the current session. `uuid` was never used before. `isVacant` means that nobody else is
-        /// expected in any queue.
+        /// Enter all queues in the current session. `uuid` must never have been used before. `expectsEmptyQueue` is
+        /// true if no other contender is expected in any queue.
         case enter(uuid: String, isConnected: Bool, isVacant: Bool = false)
-        /// The nodes were created, or the request has failed. `isFirst` means that it is certain that nobody is ahead
-        /// in any queue.
+        /// The result of creating the znodes. `isFirst` is true if the contender is known to be first in every queue.
         case created(Result<Entered, RequestFailure>, isFirst: Bool = false)
         case listed(step: Int, queue: Int, Result<QueueListing, RequestFailure>)
         case looked(step: Int, Result<StripeLayout?, RequestFailure>)
@@ -43,7 +42,7 @@ struct MultiLockMachine: Sendable {
         case proved(step: Int, Result<Void, RequestFailure>)
         case removedAll(Result<Void, RequestFailure>)
         case removed(Node, Result<Void, RequestFailure>)
-        /// An event in one queue.
+        /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
         case nodeGone(Node)
         case leaseEnded(LossReason)
@@ -57,32 +56,32 @@ struct MultiLockMachine: Sendable {
     }
 
     enum Action: Hashable, Sendable {
-        /// Create a node in each queue, in one transaction. A `list` follows without waiting for the answer, unless
-        /// nobody else is expected.
+        /// Create a znode in each queue in one transaction. Unless the queues are expected to be empty, a `list` action
+        /// follows without waiting for the response.
         case create(uuid: String)
         /// List all queues.
         case list(step: Int)
-        /// Read the data of the path above the stripes, which describes them.
+        /// Read the stripe layout from the parent of the stripes.
         case look(step: Int)
         /// Create the paths of all queues.
         case makeParents(step: Int)
-        /// Find out the id of the transaction that created the node.
+        /// Read the ID of the transaction that created the znode.
         case identify(Node, step: Int)
-        /// Make a write that changes nothing and that a quorum agrees to; see ``QueueMachine/Action/flush(step:)``.
+        /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
-        /// Make a write that proves that the session lives and that all these nodes exist.
+        /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case prove([Node], step: Int)
-        /// Delete the nodes in one transaction. `recording` lists the queues in whose parents the node is recorded as
-        /// the last head, and `first` those in which nobody was ahead.
+        /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the
+        /// last head. `first` lists the queues in which the znode was known to be first.
         case removeAll([Node], recording: [Int], first: [Int] = [])
         case remove(Node)
-        /// An action of the machine of one queue.
+        /// An action from the machine of one queue.
         case inQueue(Int, QueueMachine.Action)
         case pause(QueueMachine.Pause, step: Int)
         case grant([Node], czxid: Int64)
         case lose(LossReason)
         case tellRevocation(RevocationRequest)
-        /// `queue` is the one that the reason concerns, if it concerns a single one.
+        /// Resume the waiting callers. `queue` is the queue that caused the exit, if a single one did.
         case depart(QueueMachine.Departure, queue: Int?, QueueView.Ahead?)
         case awaitSession
         case leaveBehind(Node, RequestFailure)
@@ -92,14 +91,14 @@ struct MultiLockMachine: Sendable {
     enum Step: Hashable, Sendable {
         case enter
         case makeParents
-        case recover(isSecondLook: Bool)
+        case recover(isSecondCheck: Bool)
         case prove
     }
 
-    /// The answers to what is asked together with the entry, or with the flush.
+    /// The responses to the reads that are sent together with the entry transaction or the flush.
     struct Look: Sendable {
         var listed: [Result<QueueListing, RequestFailure>?]
-        /// Not requested if there are no stripes.
+        /// The stripe layout. It is not requested unless the locks are stripes.
         var layout: Result<StripeLayout?, RequestFailure>?
 
         var all: [Result<QueueListing, RequestFailure>]? {
@@ -110,23 +109,23 @@ struct MultiLockMachine: Sendable {
 
     enum Phase: Sendable {
         case idle
-        /// A step has failed that may succeed later. It is begun again after a pause, or with the next connection if
-        /// that comes first.
+        /// A step failed with a transient error. It is retried after a back-off or when the session reconnects,
+        /// whichever comes first.
         case stalled(Step)
-        /// A step has to wait for the end of a pause.
+        /// A step begins when the current pause ends.
         case resting(Step)
         case entering(created: Result<Entered, RequestFailure>?, Look)
         case makingParents([Result<Void, RequestFailure>?])
         case identifying(names: [String], Look)
-        case recovering(passed: Result<Void, RequestFailure>?, Look, isSecondLook: Bool)
-        /// The contender waits in all queues; see ``queues``.
+        case recovering(flushed: Result<Void, RequestFailure>?, Look, isSecondCheck: Bool)
+        /// The contender is waiting in all queues. See ``queues``.
         case waiting
-        /// The contender is at the head of all queues, but too little of the lease is left, or it is not certain that
-        /// all nodes still exist.
+        /// The contender is at the head of all queues, but needs a quorum write because too little of the lease remains
+        /// or because some of its znodes may have been deleted.
         case proving
-        /// `isLost` means that the lease is over, while some of the nodes may still exist.
+        /// If `isLost` is true, the lease has ended but some of the znodes may still exist.
         case held(isLost: Bool)
-        /// `isReturning` means that the contender enters again afterwards.
+        /// If `isReturning` is true, the contender enters the queues again afterwards.
         case leaving(isReturning: Bool)
         case betweenSessions
         case ended
@@ -135,37 +134,37 @@ struct MultiLockMachine: Sendable {
     /// The number of queues.
     let count: Int
     let onlyIfAvailable: Bool
-    /// The layout that the path above the stripes has to have; `nil` if the locks are not stripes.
+    /// The layout that the parent of the stripes must have, or `nil` if the locks are not stripes.
     let layout: StripeLayout?
     let rules: MultiLockRules
     let policy: QueuePolicy
     private(set) var phase = Phase.idle
     var uuid = ""
-    /// Whether the contender enters without listings. It needs none if the answer to the creation shows that nobody is
-    /// ahead.
+    /// Whether the contender enters without listing the queues. No listings are needed if the create response shows
+    /// that the contender is first.
     var isVacant = false
     var isConnected = false
-    /// Increases with every step, so that the answer to an earlier question is recognised as such.
+    /// Incremented at every step, so that stale responses can be recognized.
     var step = 0
-    /// The number of failures in a row.
+    /// The number of consecutive failures.
     var attempts = 0
-    /// How many times in a row missing parents were created.
+    /// The number of consecutive times that missing parents were created.
     var parentAttempts = 0
     var departure: QueueMachine.Departure?
-    /// The queue that the departure concerns.
+    /// The queue that caused the exit.
     var culprit: Int?
     var hasDeparted = false
-    /// The nodes that have to be removed, and whether the removal of each is under way.
+    /// The znodes that still have to be deleted. The value is true while a delete request is in flight.
     var strays: [Node: Bool] = [:]
-    /// The machine of each queue, from the moment when all places are known.
+    /// One machine for each queue. The array is empty until all of the contender's znodes are known.
     var queues: [QueueMachine] = []
-    /// The name of the contender's node in each queue.
+    /// The name of the contender's znode in each queue.
     var places: [Int: String] = [:]
-    /// The largest step that any earlier machine of a queue has reached.
+    /// The highest step number that any previous queue machine reached.
     var lastQueueStep = 0
-    /// The queues that this contender is at the head of.
+    /// The queues in which this contender is the head.
     var heads: Set<Int> = []
-    /// The queues in which the current event has shown that.
+    /// The queues in which this contender became the head during the current event.
     var newHeads: Set<Int> = []
     var isDisplaced = false
     var czxid: Int64 = 0
@@ -190,12 +189,14 @@ struct MultiLockMachine: Sendable {
 
     mutating func become(_ phase: Phase) { self.phase = phase }
 
-    /// - Parameter leaseIsValid: Whether enough of the session's lease is left for a new grant.
+    /// Handles an event and returns the actions that the driver must perform, in order.
+    ///
+    /// - Parameter leaseIsValid: Whether enough of the session's lease remains for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool = true) -> [Action] {
         self.leaseIsValid = leaseIsValid
         newHeads = []
         switch event {
-        case .enter(let uuid, let isConnected, let isVacant): enter(uuid, isConnected, isVacant)
+        case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .created(let result, let isFirst): created(result, isFirst)
         case .listed(step, let queue, let result): looked { $0.listed[queue] = result }
         case .looked(step, let result): looked { $0.layout = result }
@@ -212,7 +213,7 @@ struct MultiLockMachine: Sendable {
         case .connected: connected()
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
-        case .giveUp(let departure): giveUp(departure)
+        case .giveUp(let reason): giveUp(reason)
         case .patienceEnded: depart()
         case .release: release()
         case .listed, .looked, .parentMade, .identified, .flushed, .proved: break
@@ -228,34 +229,34 @@ struct MultiLockMachine: Sendable {
         switch next {
         case .enter:
             forgetPlaces()
-            become(.entering(created: nil, blank))
+            become(.entering(created: nil, emptyListings))
             actions.append(.create(uuid: uuid))
-            look()
+            requestListings()
         case .makeParents:
             become(.makingParents(Array(repeating: nil, count: count)))
             actions.append(.makeParents(step: step))
-        case .recover(let isSecondLook):
+        case .recover(let isSecondCheck):
             forgetPlaces()
-            become(.recovering(passed: nil, blank, isSecondLook: isSecondLook))
+            become(.recovering(flushed: nil, emptyListings, isSecondCheck: isSecondCheck))
             actions.append(.flush(step: step))
-            look()
+            requestListings()
         case .prove:
             become(.proving)
             actions.append(.prove(nodes, step: step))
         }
     }
 
-    private var blank: Look {
+    private var emptyListings: Look {
         Look(listed: Array(repeating: nil, count: count), layout: layout == nil ? .success(nil) : nil)
     }
 
-    private mutating func look() {
+    private mutating func requestListings() {
         if layout != nil { actions.append(.look(step: step)) }
         if !isVacant { actions.append(.list(step: step)) }
     }
 
-    /// Schedules a failed step that may succeed later. It is begun again after a pause, which grows with each failure,
-    /// or with the next connection.
+    /// Schedules a retry of a step that failed with a transient error. The retry starts after a back-off that grows
+    /// with each failure, or as soon as the session reconnects.
     mutating func retryLater(_ next: Step) {
         become(.stalled(next))
         attempts += 1
@@ -278,10 +279,10 @@ struct MultiLockMachine: Sendable {
     }
 }
 
-/// The rules that prevent deadlocks. Only ``sound`` is ever used. The simulation breaks a rule, and has to notice the
-/// consequences.
+/// Bugs that tests deliberately inject into ``MultiLockMachine``. They break the rules that prevent deadlock, and the
+/// simulation must detect the result. Production code always uses ``none``.
 struct MultiLockRules: Hashable, Sendable {
-    /// Whether a contender whose node was removed from one queue enters only that queue again, and keeps its places in
+    /// Bug: when the contender's znode is deleted from one queue, re-enters only that queue and keeps its positions in
     /// the others.
     var reentersAlone = false
 
@@ -291,9 +292,9 @@ struct MultiLockRules: Hashable, Sendable {
 // MARK: - Requests and responses
 
 extension MultiLockMachine {
-    /// What a machine for several queues asks the servers; see ``QueueMachine/Question``.
+    /// A request that the machine sends to ZooKeeper. See ``QueueMachine/QueueRequest``.
     enum Question: Hashable, Sendable {
-        /// A question of the machine of one queue.
+        /// A request from the machine of one queue.
         case inQueue(Int, QueueMachine.Question)
         case create(uuid: String)
         case list(step: Int, queue: Int)
@@ -307,24 +308,25 @@ extension MultiLockMachine {
 }
 
 extension MultiLockMachine.Question {
-    /// Returns the request that asks the question.
+    /// Returns the ZooKeeper request to send.
     ///
     /// - Parameter paths: The paths of the queues, in order.
-    func request(on paths: [NodePath], _ policy: QueuePolicy, _ writing: QueueMachine.Writing) -> Request {
+    func request(on paths: [NodePath], _ policy: QueuePolicy, _ contents: QueueMachine.Writing) -> Request {
         func path(_ node: MultiLockMachine.Node) -> NodePath { paths[node.queue].appending(unchecked: node.name) }
         switch self {
-        case .inQueue(let queue, let question): return question.request(on: paths[queue], writing)
+        case .inQueue(let queue, let queueRequest): return queueRequest.request(on: paths[queue], contents)
         case .create(let uuid):
             let operations = MultiLockMachine.entry(
-                paths, uuid: uuid, policy: policy, record: writing.record, acl: writing.acl)
-            // The answer to a single creation tells more than the answer to a transaction.
+                paths, uuid: uuid, policy: policy, record: contents.record, acl: contents.acl)
+            // Avoid a transaction for one queue, because the response to a plain create request includes the znode's
+            // `Stat`.
             if operations.count == 1, case .create(let path, let data, let mode, let acl) = operations[0] {
                 return .create(path, data: data, mode: mode, acl: acl)
             }
             return .commit(operations)
         case .list(_, let queue): return .children(paths[queue], watch: nil)
         case .makeParent(_, let queue):
-            return .create(paths[queue], data: ParentData.empty, mode: .container, acl: writing.acl)
+            return .create(paths[queue], data: ParentData.empty, mode: .container, acl: contents.acl)
         case .identify(let node, _): return .exists(path(node), watch: nil)
         case .flush: return .commit([.check(paths[0], version: nil)])
         case .prove(let nodes, _): return .commit(nodes.map { .check(path($0), version: nil) })
@@ -340,19 +342,19 @@ extension MultiLockMachine.Question {
         }
     }
 
-    /// Returns the event that tells the machine the answer.
+    /// Returns the event that delivers the response to the machine.
     ///
     /// - Parameters:
-    ///   - session: The id of the session that asked.
+    ///   - session: The ID of the session that sent the request.
     ///   - count: The number of queues.
-    ///   - isFirst: Whether it is known that nobody is ahead of the nodes that were created.
+    ///   - isFirst: Whether the newly created znodes are known to be first in their queues.
     func event(
         _ result: RequestResult, in session: @autoclosure () -> Int64, count: Int, isFirst: Bool = false
     ) -> MultiLockMachine.Event {
         let done = result.map { _ in }
         switch self {
-        case .inQueue(let queue, let question):
-            return .inQueue(queue, question.event(result.map { .init($0, in: session()) }, isFirst: isFirst))
+        case .inQueue(let queue, let queueRequest):
+            return .inQueue(queue, queueRequest.event(result.map { .init($0, in: session()) }, isFirst: isFirst))
         case .create:
             let entered = result.flatMap { reply -> Result<MultiLockMachine.Entered, RequestFailure> in
                 MultiLockMachine.Entered(reply, count: count).map { .success($0) } ?? .failure(.unexpectedReply)

@@ -1,13 +1,14 @@
 import Locking
 
-/// The contenders of one listing by UUID, for all that share the listing.
+/// An index of the contenders in one listing by UUID, shared by all users of that listing.
 ///
-/// After a connection is lost, thousands of contenders may each have to find their own nodes in the same long queue. If
-/// each of them read every name, that could take longer than the servers may take to answer, and all would begin again.
+/// After a connection loss, thousands of contenders may each need to find their znodes in the same long queue. If each
+/// one scanned every name, the work could exceed the response timeout, and all of them would have to start again.
 final class ContenderIndex: Sendable {
     private let nodes = Locked<[String: [ContenderName]]?>(nil)
 
-    /// Returns the contenders with this `uuid`, in the order of `contenders`, which have to be the same in every call.
+    /// Returns the contenders with the given `uuid`, in their original order. Every call must pass the same
+    /// `contenders`.
     func contenders(of uuid: String, in contenders: [ContenderName]) -> [ContenderName] {
         nodes.withLock { nodes in
             if let nodes { return nodes[uuid] ?? [] }

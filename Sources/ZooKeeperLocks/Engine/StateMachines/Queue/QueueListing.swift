@@ -1,12 +1,12 @@
-/// The contenders among a lock's children, from one listing.
+/// The contenders found in one listing of a lock's children.
 ///
-/// A listing is parsed and sorted once for all contenders that use it. There may be thousands of them, and thousands of
-/// names.
+/// A listing is parsed and sorted once and then shared, because it may contain thousands of names and be used by
+/// thousands of contenders.
 struct QueueListing: Sendable, ExpressibleByArrayLiteral {
-    /// Sorted by number as if it were unsigned, and by name where numbers are equal. Since the numbers wrap around,
-    /// they form a circle. The contenders ahead of another one are in the half of the circle before it.
+    /// The contenders, sorted by sequence number as an unsigned value and then by name. Sequence numbers wrap around,
+    /// so they form a circle. The contenders ahead of a given one are those in the half of the circle that precedes it.
     let contenders: [ContenderName]
-    /// Only long queues have one, since an allocation for each listing would cost more than it saves.
+    /// Present only for long queues. For short ones, the allocation would cost more than it saves.
     private let index: ContenderIndex?
 
     init(_ names: [String]) {
@@ -15,28 +15,28 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         for name in names {
             if let contender = ContenderName(name) { contenders.append(contender) }
         }
-        if contenders.count > 1 { contenders.sort { Self.place($0) < Self.place($1) } }
+        if contenders.count > 1 { contenders.sort { Self.sortKey($0) < Self.sortKey($1) } }
         self.contenders = contenders
-        index = contenders.count > Self.longestScan ? ContenderIndex() : nil
+        index = contenders.count > Self.maximumLinearSearchCount ? ContenderIndex() : nil
     }
 
-    /// The length up to which a queue is searched name by name.
-    private static let longestScan = 64
+    /// The longest queue that is searched linearly instead of through an index.
+    private static let maximumLinearSearchCount = 64
 
     init(arrayLiteral names: String...) {
         self.init(names)
     }
 
-    /// The contenders with the number 0. Permits that are set aside have it, too; see ``PermitReserve``.
+    /// The contenders with sequence number 0, which include the znodes that reserve permits. See ``PermitReserve``.
     var numberedZero: ArraySlice<ContenderName> { contenders.prefix { $0.sequence.rawValue == 0 } }
 
-    /// Returns the nodes of the contender with this `uuid`, sorted as in ``contenders``. There may be several if a node
-    /// was created again because an answer was lost.
+    /// Returns the znodes of the contender with the given `uuid`, in the order of ``contenders``. There can be several
+    /// if the contender created its znode again after a lost response.
     func contenders(of uuid: String) -> [ContenderName] {
         index?.contenders(of: uuid, in: contenders) ?? contenders.filter { $0.belongs(to: uuid) }
     }
 
-    /// The contenders ahead of another one, beginning with the first in the queue.
+    /// The contenders ahead of a given one, starting at the head of the queue.
     struct Ahead: RandomAccessCollection {
         fileprivate var contenders: [ContenderName]
         fileprivate var start = 0
@@ -50,10 +50,10 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         }
     }
 
-    /// Returns the contenders ahead of `own`; `nil` if `own` is not in the listing.
-    func ahead(of own: ContenderName, _ rules: QueueRules = .sound) -> Ahead? {
-        guard !rules.ordersByText else { return aheadByText(of: own) }
-        let index = index { Self.place($0) < Self.place(own) }
+    /// Returns the contenders ahead of `own`, or `nil` if `own` is not in the listing.
+    func ahead(of own: ContenderName, _ injectedBugs: QueueRules = .sound) -> Ahead? {
+        guard !injectedBugs.ordersByText else { return aheadByText(of: own) }
+        let index = index { Self.sortKey($0) < Self.sortKey(own) }
         guard index < contenders.count, contenders[index].string == own.string else { return nil }
         let opposite = UInt32(bitPattern: own.sequence.rawValue) ^ (1 << 31)
         let start = self.index { UInt32(bitPattern: $0.sequence.rawValue) < opposite }
@@ -78,7 +78,7 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
         return low
     }
 
-    private static func place(_ contender: ContenderName) -> (UInt32, String) {
+    private static func sortKey(_ contender: ContenderName) -> (UInt32, String) {
         (UInt32(bitPattern: contender.sequence.rawValue), contender.string)
     }
 }

@@ -3,10 +3,10 @@ import ZooKeeper
 // MARK: - Entering the queue
 
 extension QueueMachine {
-    mutating func enter(_ uuid: String, _ isConnected: Bool, _ isVacant: Bool) {
+    mutating func enter(_ uuid: String, _ isConnected: Bool, _ expectsEmptyQueue: Bool) {
         switch phase {
         case .idle, .betweenSessions: break
-        // The contender was given up before there was a session.
+        // The caller stopped waiting before a session was available.
         case .ended: return actions.append(.end)
         default: return
         }
@@ -14,8 +14,8 @@ extension QueueMachine {
         self.uuid = uuid
         mayHaveTwoNodes = false
         self.isConnected = isConnected
-        // The parent of a semaphore has to be read in any case.
-        self.isVacant = isVacant && !policy.isCounted
+        // A semaphore must read its parent anyway, so it does not use the fast path.
+        self.isVacant = expectsEmptyQueue && !policy.isCounted
         begin(.enter)
     }
 
@@ -25,9 +25,9 @@ extension QueueMachine {
         guard case .idle = phase else { return }
         self.uuid = uuid
         self.isConnected = isConnected
-        // It is not known here whether there is a second node, so the listing is checked for one.
+        // The caller does not say whether a duplicate znode exists, so check the listing for one.
         mayHaveTwoNodes = true
-        judge(own, listed)
+        handleListing(own, listed)
     }
 
     mutating func displace() {
@@ -42,10 +42,11 @@ extension QueueMachine {
             return leave(own)
         }
         become(.entering(created: result, listed: isVacant ? listing(after: result, isFirst) : listed))
-        judgeEntry()
+        handleCreateResult()
     }
 
-    /// Returns the listing that follows from the answer to the creation; `nil` if the queue has to be listed after all.
+    /// Returns the listing that the create response implies. If it implies none, this requests a real listing and
+    /// returns `nil`.
     private mutating func listing(
         after created: Result<Own, RequestFailure>, _ isFirst: Bool
     ) -> Result<QueueListing, RequestFailure>? {
@@ -63,20 +64,19 @@ extension QueueMachine {
         switch phase {
         case .entering(let created, _):
             become(.entering(created: created, listed: result))
-            judgeEntry()
+            handleCreateResult()
         case .listing(let own):
-            judge(own, result)
-        case .recovering(let passed, _, let isSecondLook):
-            become(.recovering(passed: passed, listed: result, isSecondLook: isSecondLook))
-            judgeRecovery()
+            handleListing(own, result)
+        case .recovering(let flushed, _, let isSecondCheck):
+            become(.recovering(flushed: flushed, listed: result, isSecondCheck: isSecondCheck))
+            handleRecoveryResult()
         default:
             break
         }
     }
 
-    /// Continues when both answers are there: that to the creation, and that to the listing which was sent right after
-    /// it.
-    private mutating func judgeEntry() {
+    /// Continues once both the create request and the listing sent right after it have completed.
+    private mutating func handleCreateResult() {
         guard case .entering(let created?, let listed?) = phase else { return }
         switch created {
         case .success(let own):
@@ -84,17 +84,17 @@ extension QueueMachine {
             guard departure == nil else {
                 if case .success(let queue) = listed {
                     let ownName = ContenderName(own.name)
-                    lastLook = QueueView(queue, own: ownName, uuid: nil, policy: policy, rules: rules)?.summary
+                    lastLook = QueueView(queue, own: ownName, uuid: nil, policy: policy, injectedBugs: rules)?.summary
                 }
                 return leave(own)
             }
-            judge(own, listed)
+            handleListing(own, listed)
         case .failure(let failure) where failure.outcomeIsUnknown && rules.usesNewUUIDOnRetry:
             uuid = uuid.dropLast() + (uuid.last == "0" ? "1" : "0")
             begin(.enter)
         case .failure(let failure) where failure.outcomeIsUnknown:
             mayHaveTwoNodes = true
-            begin(.recover(isSecondLook: false))
+            begin(.recover(isSecondCheck: false))
         case .failure where departure != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
@@ -117,8 +117,8 @@ extension QueueMachine {
         }
     }
 
-    /// Evaluates a listing that was made while the own node was in the queue.
-    private mutating func judge(_ own: Own, _ listed: Result<QueueListing, RequestFailure>) {
+    /// Handles the result of a listing that was requested after the contender's znode was created.
+    private mutating func handleListing(_ own: Own, _ listed: Result<QueueListing, RequestFailure>) {
         if case .asked = watches[Self.allChildren] {
             if case .success = listed { watches[Self.allChildren] = .set } else { watches[Self.allChildren] = nil }
         }
@@ -127,7 +127,7 @@ extension QueueMachine {
             attempts = 0
             decide(own, queue)
         case .failure(let failure) where failure.code == .noNode:
-            // The node was removed, and so was its parent. The contender starts again at the end of the queue.
+            // The parent has been deleted, and therefore so has our znode. Start again at the end of the queue.
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.list(own))
@@ -140,16 +140,17 @@ extension QueueMachine {
     private mutating func decide(_ own: Own, _ queue: QueueListing) {
         let ownName = ContenderName(own.name)
         guard ownName?.sequence != .last else {
-            // From now on, ZooKeeper 3.8 gives this number to everybody, so nobody can tell who came first.
+            // ZooKeeper 3.8 gives this sequence number to every later znode as well, so the order of arrival is
+            // unknown.
             let detail =
-                "2^31 - 1 contenders have entered here: once the queue is empty, delete the lock's path to start again"
+                "the lock's path has used all 2^31 - 1 sequence numbers; delete it when the queue is empty to reset them"
             departure = .failed(RequestFailure(.sequenceExhausted, detail: detail), operation: "create")
             return leave(own)
         }
         if let permits = policy.permits {
             guard let found = parentPermits else {
-                guard let refusal = parentRefusal else { return retryLater(.list(own)) }
-                departure = .failed(refusal, operation: "get")
+                guard let failure = parentRefusal else { return retryLater(.list(own)) }
+                departure = .failed(failure, operation: "get")
                 return leave(own)
             }
             guard found == permits else {
@@ -157,21 +158,21 @@ extension QueueMachine {
                 return leave(own)
             }
         }
-        let siblings = mayHaveTwoNodes || rules.adoptsNodesOfOldSessions ? uuid : nil
-        guard let view = QueueView(queue, own: ownName, uuid: siblings, policy: policy, rules: rules) else {
-            // Somebody removed the node, and others that were behind it have taken its place.
+        let duplicateUUID = mayHaveTwoNodes || rules.adoptsNodesOfOldSessions ? uuid : nil
+        guard let view = QueueView(queue, own: ownName, uuid: duplicateUUID, policy: policy, injectedBugs: rules) else {
+            // Another client deleted our znode, and the contenders behind it have moved up.
             return begin(.enter)
         }
         lastLook = view.summary
-        let hasNobodyAhead = view.ahead == 0 || rules.takesHoldersForFirst && view.opening == .now
-        if hasNobodyAhead, !policy.isCounted { firstNode = ownName }
+        let isFirst = view.ahead == 0 || rules.takesHoldersForFirst && view.opening == .now
+        if isFirst, !policy.isCounted { firstNode = ownName }
         if isPlaced, view.earlierSibling != nil || !view.laterSiblings.isEmpty { return displace() }
         if let earlier = view.earlierSibling {
-            // The first attempt has created a node after all, and that node has the better place.
+            // The first create request succeeded after all, and its znode is further ahead in the queue.
             remove(own.name)
             return begin(.adopt(name: earlier.string, queue: queue))
         }
-        for sibling in view.laterSiblings { remove(sibling.string) }
+        for duplicate in view.laterSiblings { remove(duplicate.string) }
         actions.append(.tellPosition(own, view))
         if case .now = view.opening {
             if policy.isCounted, view.hasFollowers, !rules.forgetsPoke { poke = .due }
@@ -182,11 +183,11 @@ extension QueueMachine {
             departure = .unavailable
             return leave(own)
         }
-        if let deadEnd = view.deadEnd {
-            // Whoever is in the way may have a short timeout, or none at all.
+        if let reason = view.deadEnd {
+            // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
             deadEnds += 1
             guard deadEnds > Self.maximumDeadEnds else { return retryLater(.list(own)) }
-            departure = .neverGranted(deadEnd)
+            departure = .neverGranted(reason)
             return leave(own)
         }
         deadEnds = 0
@@ -200,8 +201,8 @@ extension QueueMachine {
 }
 
 extension RequestFailure {
-    /// Whether the same request may be made again, in the same session or in the next one. An answer may tell of the
-    /// end of the session before the session itself does, so the codes for that are included.
+    /// Whether the request may be retried, in this session or the next. This includes the codes for an ended session,
+    /// because a response can report the end before the session notifies its observers.
     var isTransient: Bool {
         switch code {
         case let code where code.isPassing: true
@@ -213,28 +214,28 @@ extension RequestFailure {
 
 // MARK: - Recovering from a lost response
 
-/// Finding out whether there is a node, after the answer to its creation was lost.
+/// Determines whether the contender's znode exists after the response to its create request was lost.
 ///
-/// A write that a quorum agrees to comes first, so that nothing older can still be executed. A listing follows it. A
-/// node that is found there is adopted if it belongs to this session. If there is none, it is created again with the
-/// same UUID.
+/// The contender first sends a quorum write, after which no earlier request can still be executed, and then lists the
+/// queue. If the listing contains its znode and the current session owns that znode, the contender adopts it. If the
+/// listing does not contain the znode, the contender creates it again with the same UUID.
 extension QueueMachine {
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
-        guard case .recovering(_, let listed, let isSecondLook) = phase else { return }
-        become(.recovering(passed: result, listed: listed, isSecondLook: isSecondLook))
-        judgeRecovery()
+        guard case .recovering(_, let listed, let isSecondCheck) = phase else { return }
+        become(.recovering(flushed: result, listed: listed, isSecondCheck: isSecondCheck))
+        handleRecoveryResult()
     }
 
-    private mutating func judgeRecovery() {
-        guard case .recovering(let passed?, let listed?, let isSecondLook) = phase else { return }
-        // An error is an answer too, since a quorum has agreed to it like to any other write.
-        if case .failure(let failure) = passed, failure.isTransient {
-            return retryLater(.recover(isSecondLook: isSecondLook))
+    private mutating func handleRecoveryResult() {
+        guard case .recovering(let flushed?, let listed?, let isSecondCheck) = phase else { return }
+        // A permanent error also completes the flush, because a quorum agrees on it as on any other write.
+        if case .failure(let failure) = flushed, failure.isTransient {
+            return retryLater(.recover(isSecondCheck: isSecondCheck))
         }
         switch listed {
-        case .success(let queue): judgeRecovery(ours(queue), queue, isSecondLook)
-        case .failure(let failure) where failure.code == .noNode: judgeRecovery([], [], isSecondLook)
-        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondLook: isSecondLook))
+        case .success(let queue): handleRecoveryResult(ownNodes(in: queue), queue, isSecondCheck)
+        case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [], isSecondCheck)
+        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: isSecondCheck))
         case .failure(let failure):
             actions.append(.leaveBehind(ContenderName.prefix(uuid: uuid), failure))
             departure = departure ?? .failed(failure, operation: "children")
@@ -242,16 +243,16 @@ extension QueueMachine {
         }
     }
 
-    private func ours(_ queue: QueueListing) -> [ContenderName] {
+    private func ownNodes(in queue: QueueListing) -> [ContenderName] {
         queue.contenders(of: uuid).sorted { $0.precedes($1) }
     }
 
-    private mutating func judgeRecovery(_ found: [ContenderName], _ queue: QueueListing, _ isSecondLook: Bool) {
+    private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing, _ isSecondCheck: Bool) {
         attempts = 0
         guard departure == nil else {
             for node in found { remove(node.string) }
-            if found.isEmpty && !isSecondLook {
-                become(.resting(.recover(isSecondLook: true)))
+            if found.isEmpty && !isSecondCheck {
+                become(.resting(.recover(isSecondCheck: true)))
                 return pause(.untilStragglersAreGone)
             }
             become(.leaving)
@@ -268,12 +269,12 @@ extension QueueMachine {
         guard case .adopting(let name, let queue) = phase else { return }
         switch result {
         case .success((_, isOurs: false)) where !rules.adoptsNodesOfOldSessions:
-            // A node of an earlier session is about to vanish, and must not be taken for the contender's own. No such
-            // node should have this name in the first place.
+            // A znode from an earlier session is about to be deleted and must not be adopted. This should never happen,
+            // because each session uses a new UUID.
             departure =
                 departure
                 ?? .failed(
-                    RequestFailure(.internalInconsistency, detail: "\(name) belongs to another session"),
+                    RequestFailure(.internalInconsistency, detail: "znode \(name) belongs to another session"),
                     operation: "exists")
             finish()
         case .success((let czxid, _)):

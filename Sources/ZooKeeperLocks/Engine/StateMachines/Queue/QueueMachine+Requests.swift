@@ -1,9 +1,11 @@
 import ZooKeeper
 
 extension QueueMachine {
-    /// What a machine asks the servers: the request that asks the question, and the event that brings the answer back.
+    /// A request that the machine sends to ZooKeeper. This type maps it to the underlying `Request`, and maps the
+    /// response back to an event.
     ///
-    /// The drivers of all recipes use this table, and so does the simulation, so what is simulated is what is sent.
+    /// The drivers of all recipes and the simulation share this mapping, so the simulation exercises the same requests
+    /// that are sent in production.
     enum Question: Hashable, Sendable {
         case create(prefix: String)
         case list(step: Int)
@@ -18,7 +20,7 @@ extension QueueMachine {
         case readNode(String, step: Int)
         case delete(String, recording: Bool)
 
-        /// Creates the question that belongs to an action; `nil` if the action asks the servers nothing.
+        /// Creates the request for an action, or returns `nil` if the action needs no request.
         init?(_ action: Action) {
             switch action {
             case .create(let prefix): self = .create(prefix: prefix)
@@ -40,7 +42,7 @@ extension QueueMachine {
         }
     }
 
-    /// The part of a server's answer that matters to a machine.
+    /// The part of a server's `Reply` that the machine needs.
     enum Answer: Hashable, Sendable {
         case done
         case created(Own)
@@ -48,7 +50,7 @@ extension QueueMachine {
         case data(ParentData)
         case node(czxid: Int64, isOurs: Bool)
 
-        /// - Parameter session: The id of the session that asked.
+        /// - Parameter session: The ID of the session that sent the request.
         init(_ reply: Reply, in session: @autoclosure () -> Int64) {
             switch reply {
             case .created(let path, let stat): self = .created(Own(name: String(path.name), czxid: stat.czxid))
@@ -60,34 +62,35 @@ extension QueueMachine {
         }
     }
 
-    /// What a contender writes into its znodes, and who may access them.
+    /// The data and ACL that a contender gives its znodes.
     struct Writing {
         var record: [UInt8] = []
         var parentData: [UInt8] = []
         var acl: [ACL]
-        /// The version that a znode must have to be replaced; `nil` for any. Nobody has written to one of version 0.
+        /// The version that a znode must have in order to be replaced, or `nil` for any version. Version 0 means that
+        /// the znode has not been written to since it was created.
         var version: Int32? = 0
     }
 }
 
 extension QueueMachine.Question {
-    /// Returns the request that asks the question.
+    /// Returns the ZooKeeper request to send.
     ///
     /// - Parameter watch: The watch that the request sets, for ``watch(_:)`` and ``listAndWatch(step:)``.
-    func request(on path: NodePath, _ writing: QueueMachine.Writing, watch: WatchID? = nil) -> Request {
+    func request(on path: NodePath, _ contents: QueueMachine.Writing, watch: WatchID? = nil) -> Request {
         func node(_ name: String) -> NodePath { path.appending(unchecked: name) }
         return switch self {
         case .create(let prefix):
-            .create(node(prefix), data: writing.record, mode: .ephemeralSequential, acl: writing.acl)
+            .create(node(prefix), data: contents.record, mode: .ephemeralSequential, acl: contents.acl)
         case .list, .listAndWatch: .children(path, watch: watch)
-        case .makeParents: .create(path, data: writing.parentData, mode: .container, acl: writing.acl)
+        case .makeParents: .create(path, data: contents.parentData, mode: .container, acl: contents.acl)
         case .watch(let name): .get(node(name), watch: watch)
         case .look: .get(path, watch: nil)
-        case .poke(let name): .set(node(name), data: writing.record, version: 0)
+        case .poke(let name): .set(node(name), data: contents.record, version: 0)
         case .replace(let name, let reader):
             .commit([
-                .create(node(reader), data: writing.record, mode: .ephemeral, acl: writing.acl),
-                .delete(node(name), version: writing.version),
+                .create(node(reader), data: contents.record, mode: .ephemeral, acl: contents.acl),
+                .delete(node(name), version: contents.version),
             ])
         case .prove(let name, _): .commit([.check(node(name), version: nil)])
         case .flush: .commit([.check(path, version: nil)])
@@ -98,27 +101,26 @@ extension QueueMachine.Question {
         }
     }
 
-    /// Returns the event that tells the machine the answer.
+    /// Returns the event that delivers the response to the machine.
     ///
-    /// - Parameter isFirst: Whether it is known that nobody is ahead of the node that was created.
-    func event(_ answer: Result<QueueMachine.Answer, RequestFailure>, isFirst: Bool = false) -> QueueMachine.Event {
+    /// - Parameter isFirst: Whether the newly created znode is known to be first in the queue.
+    func event(_ response: Result<QueueMachine.Answer, RequestFailure>, isFirst: Bool = false) -> QueueMachine.Event {
         switch self {
-        case .create: .created(answer.flatMap(\.own), isFirst: isFirst)
-        case .list(let step), .listAndWatch(let step): .listed(step: step, answer.flatMap(\.listing))
-        case .makeParents(let step): .parentsMade(step: step, answer.map { _ in })
-        case .watch(let name): .watched(name, answer.map { _ in })
-        case .look(let step): .looked(step: step, answer.flatMap(\.parentData))
-        case .poke(let name): .poked(name, answer.map { _ in })
-        case .replace(_, let reader): .replaced(reader, answer.map { _ in })
-        case .prove(_, let step): .proved(step: step, answer.map { _ in })
-        case .flush(let step): .flushed(step: step, answer.map { _ in })
-        case .readNode(_, let step): .nodeRead(step: step, answer.flatMap(\.node))
-        case .delete(let name, _): .deleted(name: name, answer.map { _ in })
+        case .create: .created(response.flatMap(\.own), isFirst: isFirst)
+        case .list(let step), .listAndWatch(let step): .listed(step: step, response.flatMap(\.listing))
+        case .makeParents(let step): .parentsMade(step: step, response.map { _ in })
+        case .watch(let name): .watched(name, response.map { _ in })
+        case .look(let step): .looked(step: step, response.flatMap(\.parentData))
+        case .poke(let name): .poked(name, response.map { _ in })
+        case .replace(_, let reader): .replaced(reader, response.map { _ in })
+        case .prove(_, let step): .proved(step: step, response.map { _ in })
+        case .flush(let step): .flushed(step: step, response.map { _ in })
+        case .readNode(_, let step): .nodeRead(step: step, response.flatMap(\.node))
+        case .delete(let name, _): .deleted(name: name, response.map { _ in })
         }
     }
 
-    /// Returns the event that tells the machine what a watch of this question has reported; `nil` if the question sets
-    /// none.
+    /// Returns the event that delivers a watch notification to the machine, or `nil` if this request sets no watch.
     func event(_ kind: WatchEvent.Kind) -> QueueMachine.Event? {
         switch self {
         case .watch(let name): .changed(name, kind)

@@ -2,36 +2,37 @@ import ZooKeeper
 
 // MARK: - Waiting
 
-/// The steps of a contender while others are ahead. When nobody is, ``advance(_:)`` grants the lock without another
-/// request.
+/// Handles waiting behind other contenders. Once none is left, ``advance(_:)`` grants the lock without another request.
 ///
-/// A contender is *armed* when it knows, in this connection, that its predecessor's node and its own both exist and are
-/// watched, and that nobody is ahead of the predecessor. When the predecessor's node is deleted, the contender holds
-/// the lock. Nothing less is enough: the predecessor may have been a waiter that gave up, somebody may have removed the
-/// own node, and what happened while there was no connection is reported afterwards in no particular order.
+/// A contender is *armed* when it knows that its predecessor is the head of the queue, and that both the predecessor's
+/// znode and its own exist and are watched in the current connection. An armed contender holds the lock as soon as the
+/// predecessor's znode is deleted. All of these conditions are necessary: the predecessor could be a waiter that
+/// stopped waiting, another client could have deleted the contender's znode, and events that occur during a
+/// disconnection are delivered afterwards in no particular order.
 ///
-/// The listing on entry may show that nobody is ahead of the predecessor. Otherwise the contender also watches the node
-/// ahead of the predecessor, the *forerunner*. When that is gone, the contender reads the parent's data, which delays
-/// no grant. A holder that had to wait records its name there, in the transaction that deletes its node. If that name
-/// is the forerunner's, or that of a contender behind it, everybody who was ahead of the predecessor is gone, since
-/// nobody comes back. Otherwise the queue is listed again.
+/// The first listing may already show that the predecessor is the head. If it does not, the contender also watches the
+/// znode ahead of the predecessor, the *second predecessor*. When that znode is deleted, the contender reads the
+/// parent's data, which does not delay any grant. A holder that had to wait records its name there as the *last head*,
+/// in the transaction that deletes its znode. If the last head is the second predecessor or a later contender, then
+/// every contender ahead of the predecessor has left, because none can rejoin at its old position. Otherwise the
+/// contender lists the queue again.
 extension QueueMachine {
     struct Wait: Hashable, Sendable {
         var own: Own
         var predecessor: ContenderName
-        /// The contender ahead of the predecessor, as long as it may exist.
+        /// The contender ahead of the predecessor, for as long as it may still exist.
         var forerunner: ContenderName?
-        /// Whether nobody is ahead of the predecessor any more.
+        /// Whether the predecessor is known to be the head of the queue.
         var predecessorIsHead: Bool
         var predecessorIsGone = false
-        /// Whether the parent is being read because the forerunner is gone.
+        /// Whether the parent is being read because the second predecessor was deleted.
         var isLooking = false
     }
 
     mutating func wait(_ own: Own, _ view: QueueView) {
         hasWaited = true
         guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.opening else {
-            // A listing that was requested before the watch was set may lack the latest change.
+            // A listing requested before the child watch was set may be missing the latest change.
             return watches[Self.allChildren] == .set ? become(.front(own)) : begin(.listAndWatch(own))
         }
         wait(Wait(own: own, predecessor: predecessor, forerunner: view.forerunner, predecessorIsHead: isHead))
@@ -39,28 +40,29 @@ extension QueueMachine {
 
     private mutating func wait(_ wait: Wait) {
         let list = watches[wait.predecessor.string] == .refused ? Self.allChildren : nil
-        let matters = [wait.own.name, wait.predecessor.string, wait.forerunner?.string, list]
-        watches.keep { matters.contains($0) }
+        let needed = [wait.own.name, wait.predecessor.string, wait.forerunner?.string, list]
+        watches.keep { needed.contains($0) }
         become(.waiting(wait))
         watchWhatMatters()
-        // The contender finds out early whether it may record itself in the parent when it leaves.
+        // Read the parent now to learn whether this contender may record itself as the last head when it releases.
         if wait.predecessorIsHead, policy.excludesAll, parentIsOurs == nil, isConnected {
             actions.append(.look(step: step))
         }
-        watchListIfBlind(wait)
+        watchChildrenIfNeeded(wait)
     }
 
-    /// Requests the watches that are missing. Without a connection, they are requested in the next one.
+    /// Requests any watches that are missing. While disconnected, this does nothing, and the watches are requested
+    /// after reconnecting.
     mutating func watchWhatMatters() {
         guard isConnected else { return }
         switch phase {
         case .waiting(let wait):
             if !wait.predecessorIsGone { watch(wait.predecessor.string) }
-            // For a semaphore, every change leads to another listing, which shows the own node too.
+            // A semaphore lists the queue after every change, and that listing also shows whether our znode exists.
             if !policy.isCounted { watch(wait.own.name) }
-            if let forerunner = wait.forerunner { watch(forerunner.string) }
+            if let second = wait.forerunner { watch(second.string) }
         case .held(let own, isLost: false):
-            // The contender does not need to be told of what it writes itself.
+            // Wait until the touch has completed, so that our own write does not trigger the watch.
             if poke == nil { watch(own.name) }
         default:
             break
@@ -73,11 +75,11 @@ extension QueueMachine {
         actions.append(.watch(name))
     }
 
-    /// Goes on waiting in a new connection.
+    /// Resumes waiting after a reconnect.
     mutating func resume(_ wait: Wait) {
         var wait = wait
         wait.isLooking = false
-        // Otherwise it is not known whether anybody else is still ahead.
+        // List the queue again unless the watches can show which contenders are still ahead.
         guard wait.predecessorIsHead || (wait.forerunner != nil && !wait.predecessorIsGone) else {
             return begin(.list(wait.own))
         }
@@ -98,11 +100,12 @@ extension QueueMachine {
         case .success:
             watches[name] = .set
             guard case .waiting(let wait) = phase else { return }
-            // The known listing may be older than the watch, and no event reports what happened in between.
+            // For a semaphore, list again: the last listing may predate the watch, and no event reports the changes in
+            // between.
             policy.isCounted ? begin(.list(wait.own)) : advance(wait)
         case .failure(let failure) where failure.code == .noNode:
             watches[name] = nil
-            gone(name)
+            handleDeletion(name)
         case .failure(let failure) where failure.isTransient:
             watches[name] = nil
             attempts += 1
@@ -120,20 +123,20 @@ extension QueueMachine {
         guard watches[name] == .set else { return }
         watches[name] = nil
         if name == Self.allChildren {
-            return listChanged()
+            return handleChildrenChanged()
         }
         switch kind {
-        case .deleted: gone(name)
+        case .deleted: handleDeletion(name)
         case .dataChanged, .created, .childrenChanged, .other:
             if rules.grantsOnAnyEvent, case .waiting(let wait) = phase, name == wait.predecessor.string {
-                return gone(name)
+                return handleDeletion(name)
             }
             if policy.isCounted, case .waiting(let wait) = phase { return begin(.list(wait.own)) }
             watchWhatMatters()
         }
     }
 
-    private mutating func gone(_ name: String) {
+    private mutating func handleDeletion(_ name: String) {
         switch phase {
         case .waiting(var wait):
             if name == wait.own.name {
@@ -149,11 +152,12 @@ extension QueueMachine {
         case .proving(let own), .stalled(.prove(let own)), .resting(.prove(let own)):
             if name == own.name { begin(.enter) }
         case .held(let own, let isLost):
-            // While a reader's node takes the place of this one, the answer to that request tells what has happened.
+            // Ignore the deletion during a downgrade, which replaces our znode with a reader's. The response to the
+            // downgrade reports the outcome.
             guard name == own.name, !rules.ignoresOwnNode, replacement == nil else { return }
             if !isLost { actions.append(.lose(.nodeDeleted)) }
-            // Other nodes may still have to be removed. Without a departure, the end of the session would lead back
-            // into the queue.
+            // If other znodes still have to be deleted, set an exit reason. Without one, the contender would enter the
+            // queue again if the session expired first.
             if !strays.isEmpty { departure = departure ?? .released }
             finish()
         default:
@@ -163,17 +167,17 @@ extension QueueMachine {
 
     mutating func nodeGone(_ name: String) {
         switch phase {
-        case .waiting(let wait) where wait.own.name == name: gone(name)
+        case .waiting(let wait) where wait.own.name == name: handleDeletion(name)
         case .front(let own) where own.name == name: begin(.list(own))
-        case .proving(let own) where own.name == name: gone(name)
-        case .held(let own, _) where replacement != nil: missedDuringDowngrade(name, own)
-        case .held(let own, _) where own.name == name: gone(name)
+        case .proving(let own) where own.name == name: handleDeletion(name)
+        case .held(let own, _) where replacement != nil: nodeMissingDuringDowngrade(name, own)
+        case .held(let own, _) where own.name == name: handleDeletion(name)
         default: break
         }
     }
 
-    /// Keeps the reason why the parent cannot be read, if it is one that lasts. The answer may belong to an earlier step:
-    /// it may take more than one request to find out, and the queue has been listed in the meantime.
+    /// Records a permanent failure to read the parent. The response may belong to an earlier step, because establishing
+    /// the failure can take several requests, during which the queue has already been listed.
     mutating func keepRefusal(_ result: Result<ParentData, RequestFailure>) {
         guard case .failure(let failure) = result, !failure.isTransient, failure.code != .noNode else { return }
         parentRefusal = failure
@@ -183,14 +187,14 @@ extension QueueMachine {
         var lastHead: ContenderName?
         if case .success(let data) = result {
             parentPermits = .some(data.permits)
-            // Recording a head would overwrite the number of permits in the parent of a semaphore.
+            // Recording the last head would overwrite the number of permits in a semaphore's parent.
             parentIsOurs = data != .foreign && data.permits == nil
             if case .ours(let head, _) = data { lastHead = head }
         } else {
             keepRefusal(result)
         }
-        guard case .waiting(var wait) = phase, wait.isLooking, let forerunner = wait.forerunner else { return }
-        guard let lastHead, !lastHead.precedes(forerunner) else { return begin(.list(wait.own)) }
+        guard case .waiting(var wait) = phase, wait.isLooking, let second = wait.forerunner else { return }
+        guard let lastHead, !lastHead.precedes(second) else { return begin(.list(wait.own)) }
         wait.isLooking = false
         wait.forerunner = nil
         wait.predecessorIsHead = true
@@ -200,14 +204,14 @@ extension QueueMachine {
 
     mutating func predecessorYielded(_ name: String) {
         guard case .waiting(var wait) = phase, wait.predecessor.string == name else { return }
-        // The predecessor held the lock, and will not hold it again.
+        // Only a holder yields, so the predecessor was the head, and it will not hold the lock again.
         wait.predecessorIsHead = true
         wait.predecessorIsGone = true
         advance(wait)
     }
 
-    /// The name of the node that the contender waits for. If its owner is in the same session, it can announce that it
-    /// has finished before the servers report it.
+    /// The name of the znode that the contender is waiting for. If that znode's owner uses the same session, it can
+    /// hand over the lock before the servers report the deletion.
     var awaited: String? {
         if case .waiting(let wait) = phase, !wait.predecessorIsGone { wait.predecessor.string } else { nil }
     }
@@ -217,14 +221,14 @@ extension QueueMachine {
         var isHeld: Bool
     }
 
-    /// The node whose existence the session should keep proving, and whether something is held by it. Holders have one,
-    /// and so do contenders that may be granted the lock soon.
+    /// The znode whose existence the session's heartbeats should check, and whether it holds the lock. This is set for
+    /// holders and for contenders that may be granted the lock soon.
     var provenNode: ProvenNode? {
         switch phase {
         case .held(let own, isLost: false): ProvenNode(own: holdingNode(own), isHeld: true)
         case .proving(let own): ProvenNode(own: own, isHeld: false)
-        // Many readers may be next at the same time. A write for each of them, six times in a session timeout, would be
-        // too much.
+        // Readers are excluded because many of them can be next at the same time. Six writes per session timeout for
+        // each of them would be too expensive.
         case .waiting(let wait)
         where wait.predecessorIsHead && policy.excludesAll && watches[wait.own.name] == .set:
             ProvenNode(own: wait.own, isHeld: false)
@@ -236,32 +240,32 @@ extension QueueMachine {
 
 // MARK: - Unreadable predecessors
 
-/// Waiting behind a znode that this contender may not read, because its owner keeps it to itself.
+/// Handles waiting behind a znode whose ACL does not allow this contender to read it.
 ///
-/// The servers report changes to a znode only to clients that may read it. A client that watches another one's private
-/// znode by `exists` is told nothing, not even that the znode is gone, and newer servers refuse to set that watch. But
-/// whoever may enter the queue may also list it, and is told when the list changes. So the contender watches the list
-/// instead of the node.
+/// ZooKeeper sends watch events for a znode only to clients that may read it. A client that uses `exists` to watch
+/// another client's private znode receives no events, not even for its deletion, and newer servers reject the watch.
+/// However, any client that may enter the queue may also list it, so the contender sets a child watch on the parent
+/// instead.
 ///
-/// That wakes a waiter whenever somebody comes or goes. So only those contenders do it that have to, and only when it
-/// can matter: as long as the forerunner exists and can be watched, it is not the predecessor's turn either.
+/// A child watch wakes the waiter whenever a contender joins or leaves, so it is used only as a last resort. It is not
+/// needed while the second predecessor exists and can be watched, because even the predecessor is still waiting then.
 extension QueueMachine {
-    /// Returns whether nothing would tell the contender that its turn has come.
-    private func isBlind(_ wait: Wait) -> Bool {
+    /// Returns whether the contender can watch neither its predecessor nor its second predecessor.
+    private func hasNoUsableWatch(_ wait: Wait) -> Bool {
         guard watches[wait.predecessor.string] == .refused else { return false }
         return wait.forerunner.map { watches[$0.string] == .refused } ?? true
     }
 
-    private mutating func watchListIfBlind(_ wait: Wait) {
-        guard isConnected, isBlind(wait), watches[Self.allChildren] == nil else { return }
+    private mutating func watchChildrenIfNeeded(_ wait: Wait) {
+        guard isConnected, hasNoUsableWatch(wait), watches[Self.allChildren] == nil else { return }
         begin(.listAndWatch(wait.own))
     }
 
-    /// Handles a change of the list: somebody has come or gone.
-    private mutating func listChanged() {
+    /// Handles a child watch event, which means that a contender has joined or left the queue.
+    private mutating func handleChildrenChanged() {
         switch phase {
         case .front(let own): begin(.list(own))
-        case .waiting(let wait): watchListIfBlind(wait)
+        case .waiting(let wait): watchChildrenIfNeeded(wait)
         default: break
         }
     }
@@ -269,14 +273,15 @@ extension QueueMachine {
 
 // MARK: - Granting
 
-/// Being granted the lock. Every way there ends in ``grant(_:)``.
+/// Grants the lock. Every path to a grant ends in ``grant(_:)``.
 extension QueueMachine {
-    /// Grants the lock if the predecessor is gone and was the last one ahead.
+    /// Grants the lock if the predecessor has left and was the only contender ahead.
     private mutating func advance(_ wait: Wait) {
         become(.waiting(wait))
-        guard wait.predecessorIsGone, isConnected else { return watchListIfBlind(wait) }
+        guard wait.predecessorIsGone, isConnected else { return watchChildrenIfNeeded(wait) }
         guard wait.predecessorIsHead || rules.grantsOnAnyDeletion else {
-            // Either the predecessor gave up, or news of the forerunner is on its way.
+            // Either the predecessor stopped waiting, or the watch event for the second predecessor has not arrived
+            // yet.
             return wait.isLooking ? () : begin(.list(wait.own))
         }
         if rules.ignoresOwnNode { return grant(wait.own) }
@@ -287,17 +292,17 @@ extension QueueMachine {
         }
     }
 
-    /// Grants the lock. If too little of the session's lease is left, this proves the session first. Call it only when
-    /// the lock is free for this contender.
+    /// Grants the lock, or first verifies the session if too little of its lease remains. Call this only when the lock
+    /// is free for this contender.
     mutating func grant(_ own: Own) {
         guard leaseIsValid else { return begin(.prove(own)) }
         become(.held(own, isLost: false))
         actions.append(.grant(own))
-        tellRevocation(own)
+        notifyOfRevocation(own)
         watchWhatMatters()
     }
 
-    /// Grants the lock after a proof that has extended the session's lease.
+    /// Handles the result of the quorum write, and grants the lock if the write made the lease valid.
     mutating func proved(_ result: Result<Void, RequestFailure>) {
         guard case .proving(let own) = phase else { return }
         switch result {
@@ -319,15 +324,15 @@ extension QueueMachine {
 
 // MARK: - Sharing and downgrading
 
-/// Holding together with others: telling the contender behind that permits are taken, and becoming a reader.
+/// Handles shared ownership: notifying the next waiter that permits were granted, and downgrading a writer to a reader.
 ///
-/// Each of a semaphore's waiters watches the contender ahead. Only the first of them, the *front*, watches all holders.
-/// When the front is granted its permits, the contender behind it still believes that the front waits, and is told
-/// nothing of the holders. So a contender that is granted permits *pokes* its own node, that is, writes to it. It does
-/// so after the grant, which is not delayed by that.
+/// Each waiter of a semaphore watches its predecessor, except for the first waiter, which watches all holders. When the
+/// first waiter is granted its permits, its successor still believes that it is waiting, and therefore does not watch
+/// the holders. To wake the successor, a contender that is granted permits *touches* its znode by writing to it. The
+/// write is sent after the grant, so it does not delay the grant.
 ///
-/// A waiter sets its watch before it lists the queue. If the listing shows the contender ahead as one that waits, the
-/// poke is still to come, and the watch will report it.
+/// A waiter sets its watch before it lists the queue. If the listing shows that the predecessor is still waiting, the
+/// touch has not happened yet, and the watch will report it.
 extension QueueMachine {
     enum Poke: Hashable, Sendable {
         case due, underway
@@ -336,7 +341,7 @@ extension QueueMachine {
     struct Replacement: Hashable, Sendable {
         var name: String
         var isUnderway: Bool
-        /// Whether a proof has missed the writer's node, so that the lease rests on the reader's.
+        /// Whether a heartbeat found the writer's znode missing, in which case the lease depends on the reader's znode.
         var writerIsGone = false
     }
 
@@ -363,7 +368,7 @@ extension QueueMachine {
             return
         case .failure(let failure):
             poke = nil
-            // If the node is gone, that tells the contenders behind.
+            // If the znode no longer exists, its deletion has already woken the successor.
             if failure.code != .noNode { actions.append(.cannotPoke(name, failure)) }
         }
         watchWhatMatters()
@@ -371,11 +376,11 @@ extension QueueMachine {
 
     // MARK: Downgrade
 
-    /// Replaces the writer's node by a reader's node with the same number, as Curator does. So the reader is ahead of
-    /// everybody who waits.
+    /// Replaces the writer's znode with a reader's znode that has the same sequence number, as Curator does. The reader
+    /// therefore stays ahead of all waiters.
     ///
-    /// Both changes are made in one transaction, so that nobody finds the place empty. Whoever waits for the writer
-    /// lists the queue again when the writer's node is gone.
+    /// Both changes happen in one transaction, so no other client ever sees the position empty. Contenders that wait
+    /// for the writer list the queue again when its znode is deleted.
     mutating func downgrade() {
         guard case .held(let own, isLost: false) = phase, policy.claim == .write, replacement == nil,
             let name = ContenderName(own.name)?.downgraded
@@ -400,7 +405,7 @@ extension QueueMachine {
         case .success:
             replaced(own, by: name, isLost)
         case .failure(let failure) where failure.code == .nodeExists:
-            // The answer to an earlier attempt was lost. Nobody else has this name.
+            // An earlier attempt succeeded but its response was lost. No other contender can have this name.
             replaced(own, by: name, isLost)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             replacement?.isUnderway = false
@@ -408,14 +413,14 @@ extension QueueMachine {
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
         case .failure(let failure):
             dropReplacement(failure)
-            // The node that was to be replaced may be gone.
+            // The writer's znode may have been deleted, so set its watch again to find out.
             watches[own.name] = nil
             watchWhatMatters()
         }
     }
 
     private mutating func replaced(_ own: Own, by name: String, _ isLost: Bool) {
-        // The grant is the same, and so is the token.
+        // A downgrade continues the same grant, so the fencing token does not change.
         let reader = Own(name: name, czxid: own.czxid)
         replacement = nil
         policy.claim = .read
@@ -425,8 +430,8 @@ extension QueueMachine {
         watchWhatMatters()
     }
 
-    /// Handles a proof that has missed a node while the outcome of the downgrade is not known.
-    private mutating func missedDuringDowngrade(_ name: String, _ own: Own) {
+    /// Handles a heartbeat that found a znode missing while the outcome of the downgrade is still unknown.
+    private mutating func nodeMissingDuringDowngrade(_ name: String, _ own: Own) {
         if name == own.name {
             replacement?.writerIsGone = true
         } else if name == replacement?.name {
@@ -434,13 +439,13 @@ extension QueueMachine {
         }
     }
 
-    /// Returns the node that a holder's lease rests on.
+    /// Returns the znode that the holder's lease depends on.
     private func holdingNode(_ own: Own) -> Own {
         guard let replacement, replacement.writerIsGone else { return own }
         return Own(name: replacement.name, czxid: own.czxid)
     }
 
-    /// Gives up the downgrade, and reports why.
+    /// Abandons the downgrade, if there is one, and reports the failure.
     private mutating func dropReplacement(_ failure: RequestFailure) {
         guard replacement != nil else { return }
         replacement = nil
@@ -450,11 +455,11 @@ extension QueueMachine {
 
 // MARK: - Revocation requests
 
-/// Being asked to give up the lock.
+/// Handles requests to release the lock.
 ///
-/// The request is in the data of the own node. That is read whenever the watch on the node is set: at first, after each
-/// change, and in each new connection. So no request is missed, and each one is reported only once, however often it is
-/// read.
+/// A revocation request is stored in the data of the contender's znode. The data is read whenever the watch on the
+/// znode is set: initially, after each change and after each reconnect. No request is therefore missed. Each request is
+/// reported only once, even if it is read several times.
 extension QueueMachine {
     struct Revocation: Hashable, Sendable {
         var node: String
@@ -462,14 +467,15 @@ extension QueueMachine {
     }
 
     mutating func asked(_ node: String, _ request: RevocationRequest) {
-        let news = Revocation(node: node, request: request)
-        guard revocation != news else { return }
-        revocation = news
-        if case .held(let own, isLost: false) = phase { tellRevocation(own) }
+        let received = Revocation(node: node, request: request)
+        guard revocation != received else { return }
+        revocation = received
+        if case .held(let own, isLost: false) = phase { notifyOfRevocation(own) }
     }
 
-    /// Tells the holder of the request. A contender that still waits is told when it holds the lock.
-    private mutating func tellRevocation(_ own: Own) {
+    /// Notifies the holder of the revocation request, if there is one. A waiter is notified when it is granted the
+    /// lock.
+    private mutating func notifyOfRevocation(_ own: Own) {
         guard let revocation, revocation.node == own.name else { return }
         actions.append(.tellRevocation(revocation.request))
     }
@@ -477,16 +483,16 @@ extension QueueMachine {
 
 // MARK: - Losing the lock
 
-/// Losing the lock, or a place in the queue, by the end of the session or of its lease.
+/// Handles the loss of the lock, or of a position in the queue, when the session or its lease ends.
 ///
-/// A session's lease is the time for which the session is known to exist. If the connection is lost for long, the lease
-/// ends before the session does, and the holder is told then.
+/// A session's lease is the period during which the session is known to be alive. During a long disconnection, the
+/// lease expires before the session does, and the holder is notified at that point.
 extension QueueMachine {
     mutating func leaseEnded(_ reason: LossReason) {
         guard case .held(let own, isLost: false) = phase else { return }
         become(.held(own, isLost: true))
         actions.append(.lose(reason))
-        // The answer to the downgrade may take long, or never come.
+        // Fail a pending downgrade now, because its response may arrive late or never.
         if replacement != nil { actions.append(.tellDowngrade(.failure(RequestFailure(.noNode)))) }
     }
 
@@ -507,8 +513,8 @@ extension QueueMachine {
             finish()
         case _ where departure != nil:
             finish()
-        // A session that had a place was good until somebody presented a further credential, and the client goes on
-        // without that one.
+        // If the contender was already queued, the session worked until an additional credential was rejected. The
+        // client drops that credential in its next session, so the contender can enter again.
         case _ where code == .sessionExpired || code == .authenticationFailed && phase.hasPlace:
             become(.betweenSessions)
             actions.append(.awaitSession)
@@ -521,8 +527,8 @@ extension QueueMachine {
 
 // MARK: - Leaving the queue
 
-/// Leaving the queue. The contender removes its own nodes and no others, and goes on until they are gone or the session
-/// is.
+/// Handles leaving the queue. The contender deletes only its own znodes, and retries until they are deleted or the
+/// session ends.
 extension QueueMachine {
     mutating func giveUp(_ reason: Departure) {
         guard departure == nil else { return }
@@ -545,7 +551,7 @@ extension QueueMachine {
             departure = reason
             finish()
         case .entering, .recovering, .adopting, .stalled(.recover), .stalled(.adopt):
-            // There may be a node, which is known only when the answer arrives.
+            // A znode may exist, but that is not known until the response arrives.
             departure = reason
             if !isConnected { depart() }
         }
@@ -555,11 +561,12 @@ extension QueueMachine {
         guard case .held(let own, let isLost) = phase else { return }
         departure = .released
         guard !isLost else { return leave(own) }
-        // A contender that holds together with others need not be the head, and says nothing about those ahead. A
-        // writer that is becoming a reader may already have the reader's node, which the next contender has to wait
-        // for.
+        // A holder that shares the lock is not necessarily the head, so its release says nothing about the contenders
+        // ahead of it. During a downgrade, the reader's znode may already exist, and the next contender must wait for
+        // it.
         if policy.excludesAll, replacement == nil { actions.append(.yield(own)) }
-        // If nobody was ahead, the next contender has seen that itself.
+        // A holder that never waited need not record itself, because its successor saw it at the head in its own
+        // listing.
         leave(own, recording: policy.excludesAll && hasWaited && parentIsOurs == true)
     }
 
@@ -568,28 +575,29 @@ extension QueueMachine {
         poke = nil
         if rules.forgetsCleanUp, departure != .released { return finish() }
         remove(own.name, recording: recording)
-        // This comes after the removal of the writer's node. Once that node is gone, the transaction that would create
-        // the reader's node fails.
+        // Delete the reader's znode after the writer's. Once the writer's znode is deleted, a pending downgrade
+        // transaction fails and can no longer create the reader's.
         if let name = replacement?.name { remove(name) }
         dropReplacement(RequestFailure(.noNode))
         if !isConnected { depart() }
     }
 
-    /// Lists the queue once more, so that a caller that waited in vain learns how many were ahead at the end.
+    /// Lists the queue one last time, so that a caller that timed out learns how many contenders were still ahead.
     mutating func lookOnceMore() {
         if departure == .timedOut { actions.append(.list(step: Self.lastLookStep)) }
     }
 
-    /// Evaluates the listing that was sent along with the removal.
+    /// Handles the listing that was sent together with the delete request.
     mutating func lookedOnceMore(_ result: Result<QueueListing, RequestFailure>) {
         guard case .leaving = phase, !hasDeparted, case .success(let queue) = result, let own = strays.keys.first else {
             return
         }
         lastLook =
-            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, rules: rules)?.summary ?? lastLook
+            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, injectedBugs: rules)?.summary
+            ?? lastLook
     }
 
-    // MARK: Removal of nodes
+    // MARK: Deleting znodes
 
     mutating func remove(_ name: String, recording: Bool = false) {
         strays[name] = Removal(isUnderway: true, recording: recording)
@@ -606,14 +614,15 @@ extension QueueMachine {
         case .success:
             strays[name] = nil
         case .failure(let failure) where failure.code == .noNode:
-            // This is also the answer to a second request, if the answer to the first was lost.
+            // A retry also returns `noNode` if the first request succeeded but its response was lost.
             strays[name] = nil
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             strays[name]?.isUnderway = false
             attempts += 1
             actions.append(.pause(.backOff(attempt: attempts), step: step))
         case .failure where removal.recording:
-            // The contender may not write to the parent, so the node is deleted without being recorded there.
+            // The contender has no permission to write to the parent, so delete the znode without recording the last
+            // head.
             remove(name)
         case .failure(let failure):
             strays[name] = nil
@@ -636,8 +645,8 @@ extension QueueMachine {
     }
 
     mutating func depart() {
-        guard let departure, !hasDeparted else { return }
+        guard let reason = departure, !hasDeparted else { return }
         hasDeparted = true
-        actions.append(.depart(departure, lastLook))
+        actions.append(.depart(reason, lastLook))
     }
 }

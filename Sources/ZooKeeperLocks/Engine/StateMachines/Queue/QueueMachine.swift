@@ -1,136 +1,140 @@
 import ZooKeeper
 
-/// The way of one contender through the queue, as a pure value: events in, actions out; no clock, no I/O, no
-/// concurrency.
+/// The state machine that takes one contender through a lock's queue. It is a pure value that turns events into
+/// actions, with no clock, I/O or concurrency.
 ///
-/// The queue is ZooKeeper's lock recipe (https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks). Each
-/// contender has an ephemeral sequential znode. The one with the lowest number holds the lock, and every other one
-/// watches only its predecessor. The znode's name contains a UUID, by which the znode is found again if the answer to
-/// its creation is lost (ZOOKEEPER-1262).
+/// The queue follows ZooKeeper's lock recipe (https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks).
+/// Each contender creates an ephemeral sequential znode. The contender with the lowest sequence number holds the lock,
+/// and each of the others watches only its predecessor. The znode's name contains a UUID, so the contender can find the
+/// znode even if the response to the create request is lost (ZOOKEEPER-1262).
 ///
-/// The machine goes beyond the recipe in one point. If a contender knows that nobody but its predecessor is ahead, and
-/// watches both the predecessor's node and its own, it needs no further request when the predecessor's node is deleted;
-/// see ``Wait``.
+/// The machine adds one optimization to the recipe. If a contender knows that its predecessor is the only contender
+/// ahead, and it watches both the predecessor's znode and its own, then it takes the lock without another request when
+/// the predecessor's znode is deleted. See ``Wait``.
 ///
-/// The driver carries out the actions in order, and passes the results back. Events that do not fit the current phase
-/// are ignored, because they answer questions that no longer matter.
+/// The driver performs the actions in order and passes their results back as events. The machine ignores events that do
+/// not apply to the current phase, because they are responses to obsolete requests.
 struct QueueMachine: Sendable {
     /// The contender's znode.
     struct Own: Hashable, Sendable {
         var name: String
-        /// The id of the transaction that created the znode. It increases with every grant, whatever happens to the
-        /// parent, the leader or the sequence number.
+        /// The ID of the transaction that created the znode. It increases with every grant, even if the parent is
+        /// recreated, the ZooKeeper leader changes or the sequence number wraps around.
         var czxid: Int64
     }
 
-    /// Why a contender leaves.
+    /// The reason why a contender leaves the queue.
     enum Departure: Hashable, Sendable {
         case released
         case timedOut
         case cancelled
-        /// The contender wanted the lock only if it was free, and it was not.
+        /// The lock was not available, and the contender did not want to wait.
         case unavailable
-        // Indirect, since every contender reserves space for the departure, and hardly any leaves in this way.
+        // Indirect, because every contender reserves space for its exit reason and these large cases are rare.
         indirect case failed(RequestFailure, operation: String)
-        /// The parent belongs to a semaphore with `found` permits or, if that is `nil`, to no semaphore.
+        /// The parent belongs to a semaphore with a different number of permits. `found` is `nil` if the parent does
+        /// not belong to a semaphore at all.
         indirect case disagrees(found: Int?)
-        /// The path belongs to stripes with another layout or, if `found` is `nil`, to no stripes.
+        /// The path belongs to a striped lock with a different layout. `found` is `nil` if the path does not belong to
+        /// a striped lock at all.
         indirect case stripesDisagree(expected: StripeLayout, found: StripeLayout?)
 
-        /// The contender wanted permits that it would have waited for in vain.
+        /// The contender requested permits that could never have been granted.
         indirect case neverGranted(QueueView.DeadEnd)
 
         static let shuttingDown = Departure.failed(.shuttingDown, operation: "acquire")
     }
 
-    /// The removal of a node.
+    /// The state of a delete request that has not succeeded yet.
     struct Removal: Hashable, Sendable {
         var isUnderway: Bool
         var recording: Bool
     }
 
-    /// Stands for all children of the path, where the name of a single one is expected.
+    /// A placeholder for a child's name that refers to the parent's whole list of children.
     static let allChildren = ""
-    /// The step of the listing that a contender requests as it leaves. No other question has this step.
+    /// The step number reserved for the final listing that a contender requests as it leaves.
     static let lastLookStep = -1
 
-    // What the contender wants.
+    // Configuration.
 
-    /// Whether to leave rather than wait.
+    /// Whether the contender leaves the queue instead of waiting when the lock is unavailable.
     let onlyIfAvailable: Bool
-    /// Whether a ``MultiLockMachine`` takes the places in this queue and in others together. The machine then never
-    /// enters by itself.
+    /// Whether a ``MultiLockMachine`` enters this queue on the contender's behalf, together with other queues. If so,
+    /// this machine never creates a znode itself.
     let isPlaced: Bool
     let rules: QueueRules
-    /// Changes at most once, when a writer becomes a reader.
+    /// Changes at most once, when a writer downgrades to a reader.
     var policy: QueuePolicy
 
-    // Where the contender is, and what it has asked.
+    // The current phase and outstanding requests.
 
     private(set) var phase = Phase.idle
-    /// Whether there is a connection, as far as the machine has been told. Without one, questions wait for the next
-    /// connection, but a caller that gives up does not.
+    /// Whether the session is connected, according to the events received so far. While it is disconnected, requests
+    /// wait for the next connection, but a caller that stops waiting is resumed immediately.
     var isConnected = false
-    /// Whether enough of the session's lease is left for a grant, as of the current event.
+    /// Whether enough of the session's lease remains for a grant, as of the current event.
     var leaseIsValid = true
-    /// Increases with every step, so that the answer to an earlier question is recognised as such.
+    /// Incremented at every step, so that stale responses can be recognized.
     var step = 0
-    /// The number of failures in a row.
+    /// The number of consecutive failures.
     var attempts = 0
-    /// The watches of this connection, including those that are not set yet.
+    /// The watches of the current connection, including those that have been requested but are not set yet.
     var watches = Watches()
-    /// The actions that the current event has led to so far.
+    /// The actions produced so far while handling the current event.
     var actions: [Action] = []
 
-    // The contender's own nodes.
+    // The contender's znodes.
 
-    /// A part of the nodes' names that nobody has ever used before.
+    /// The unique identifier in the names of this contender's znodes.
     var uuid = ""
-    /// Whether there may be a second node, because the answer to a creation was lost.
+    /// Whether a duplicate znode may exist because the response to a create request was lost.
     var mayHaveTwoNodes = false
-    /// The own node that nobody is ahead of, or ever will be. Its name is kept, because a second node may be removed
-    /// while this one stays.
+    /// The contender's znode, if it is known to be permanently first in the queue. This is a name instead of a flag
+    /// because a duplicate znode may be deleted while this one remains.
     var firstNode: ContenderName?
-    /// The nodes that have to be removed.
+    /// The znodes that still have to be deleted, by name.
     var strays: [String: Removal] = [:]
 
-    // The queue and its path.
+    // What is known about the queue and its parent znode.
 
-    /// Whether the contender enters without a listing. It needs none if the answer to the creation shows that nobody is
-    /// ahead.
+    /// Whether the contender enters without listing the queue. No listing is needed if the create response shows that
+    /// the contender is first.
     var isVacant = false
     /// Whether the contender had to wait after it entered.
     var hasWaited = false
     var lastLook: QueueView.Ahead?
-    /// How many times in a row the parent was created. If it keeps vanishing, the contender gives up.
+    /// The number of consecutive times that the parent was created. The contender fails if the parent keeps being
+    /// deleted.
     var parentAttempts = 0
-    /// How many listings in a row have shown that the wait would be in vain.
+    /// The number of consecutive listings which showed that the requested permits can never be granted.
     var deadEnds: UInt8 = 0
-    /// Whether the last head may be recorded in the parent. It may if this library has written the parent's data, and
-    /// the path is not a semaphore's. `nil` if nobody has looked.
+    /// Whether the last head may be recorded in the parent's data. This is allowed if this library wrote the data and
+    /// the path does not belong to a semaphore. The value is `nil` until the parent has been read.
     var parentIsOurs: Bool?
-    /// The number of permits according to the parent, which may be `nil`. The outer `nil` means that nobody has looked.
+    /// The number of permits stored in the parent. The outer optional is `nil` until the parent has been read, and the
+    /// inner one is `nil` if the parent stores no number.
     var parentPermits: Int??
-    /// Why the parent cannot be read.
+    /// The permanent failure that prevents the contender from reading the parent.
     @Boxed var parentRefusal: RequestFailure? = nil
 
-    // While the contender holds.
+    // State while the contender holds the lock.
 
-    /// Set while the own node has to be written to, or is being written to.
+    /// Set while a write to the contender's znode is due or in flight.
     var poke: Poke?
-    /// The reader's node that is to take the place of the writer's.
+    /// The reader's znode that replaces the writer's during a downgrade.
     @Boxed var replacement: Replacement? = nil
-    /// The latest request to give up that was found in the own node.
+    /// The most recent revocation request found in the contender's znode.
     @Boxed var revocation: Revocation? = nil
 
-    // When the contender leaves.
+    // State for leaving the queue.
 
     var departure: Departure?
-    /// Whether the callers that wait for the contender were told.
+    /// Whether the callers that wait for this contender have been resumed.
     var hasDeparted = false
 
     static let maximumParentAttempts = 10
-    /// Each is followed by a pause of 20 ms.
+    /// The number of retries before an unsatisfiable request fails. Each retry follows a pause of 20 ms.
     static let maximumDeadEnds = 10
 
     init(
@@ -142,16 +146,18 @@ struct QueueMachine: Sendable {
         self.rules = rules
     }
 
-    /// Returns whether a node with this name is, or was, created by this attempt to enter.
+    /// Returns whether the znode with this name was created by the current attempt to enter the queue.
     func isOwn(_ name: String) -> Bool { ContenderName.isName(name, of: uuid) }
 
     var isEnded: Bool { if case .ended = phase { true } else { false } }
 
-    /// - Parameter leaseIsValid: Whether enough of the session's lease is left for a new grant.
+    /// Handles an event and returns the actions that the driver must perform, in order.
+    ///
+    /// - Parameter leaseIsValid: Whether enough of the session's lease remains for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool = true) -> [Action] {
         self.leaseIsValid = leaseIsValid
         switch event {
-        case .enter(let uuid, let isConnected, let isVacant): enter(uuid, isConnected, isVacant)
+        case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .placed(let own, let uuid, let isConnected, let listed): placed(own, uuid, isConnected, listed)
         case .created(let result, let isFirst): created(result, isFirst)
         case .listed(let step, let result): if step == self.step { listed(result) } else { lookedOnceMore(result) }
@@ -174,7 +180,7 @@ struct QueueMachine: Sendable {
         case .connected: connected()
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
-        case .giveUp(let departure): giveUp(departure)
+        case .giveUp(let reason): giveUp(reason)
         case .patienceEnded: depart()
         case .release: release()
         case .parentsMade, .proved, .flushed, .nodeRead: break
@@ -189,14 +195,14 @@ struct QueueMachine: Sendable {
 
     // MARK: Steps
 
-    /// Begins a step, and asks what it has to ask. Without a connection, the questions wait for one, in order.
+    /// Begins a step and issues its requests. If there is no connection, the requests wait for one in order.
     mutating func begin(_ next: Step) {
         step += 1
         switch next {
         case .enter where isPlaced:
             displace()
         case .enter:
-            // The parent may have been replaced in the meantime, by one with other data.
+            // The parent may have been recreated with different data in the meantime.
             parentIsOurs = nil
             (parentPermits, parentRefusal) = (nil, nil)
             poke = nil
@@ -217,8 +223,8 @@ struct QueueMachine: Sendable {
         case .prove(let own):
             phase = .proving(own)
             actions.append(.prove(own, step: step))
-        case .recover(let isSecondLook):
-            phase = .recovering(passed: nil, listed: nil, isSecondLook: isSecondLook)
+        case .recover(let isSecondCheck):
+            phase = .recovering(flushed: nil, listed: nil, isSecondCheck: isSecondCheck)
             actions += [.flush(step: step), .list(step: step)]
         case .adopt(let name, let queue):
             phase = .adopting(name: name, queue: queue)
@@ -226,14 +232,14 @@ struct QueueMachine: Sendable {
         }
     }
 
-    /// Lists the queue. The parent of a semaphore is read first, until it has told how many permits there are.
+    /// Lists the queue. For a semaphore, this first reads the parent unless the number of permits is already known.
     mutating func list() {
         if policy.isCounted, parentPermits == nil { actions.append(.look(step: step)) }
         actions.append(.list(step: step))
     }
 
-    /// Schedules a failed step that may succeed later. It is begun again after a pause, which grows with each failure,
-    /// or with the next connection.
+    /// Schedules a retry of a step that failed with a transient error. The retry starts after a back-off that grows
+    /// with each failure, or as soon as the session reconnects.
     mutating func retryLater(_ next: Step) {
         phase = .stalled(next)
         attempts += 1
@@ -277,7 +283,7 @@ struct QueueMachine: Sendable {
     private mutating func suspended() {
         isConnected = false
         if !rules.keepsArmsAcrossConnections { watches = Watches() }
-        // The clean-up may take as long as the session lasts, and nobody should have to wait for that.
+        // The clean-up may take until the session ends, so do not make callers wait for it.
         depart()
     }
 }
@@ -285,14 +291,14 @@ struct QueueMachine: Sendable {
 // MARK: - Phases
 
 extension QueueMachine {
-    /// What a contender does next.
+    /// An operation that the machine can begin, and retry if it fails.
     enum Step: Hashable, Sendable {
         case enter
         case makeParents
         case list(Own)
         case listAndWatch(Own)
         case prove(Own)
-        case recover(isSecondLook: Bool)
+        case recover(isSecondCheck: Bool)
         case adopt(name: String, queue: QueueListing)
 
         fileprivate var hasPlace: Bool {
@@ -303,49 +309,53 @@ extension QueueMachine {
         }
     }
 
-    /// Where a contender is on its way. Usually it goes from `idle` to `entering`, to `held` (after `waiting` if
-    /// somebody is ahead), to `leaving` and to `ended`.
+    /// The contender's current state. The usual sequence is `idle`, `entering`, `waiting` (only if another contender is
+    /// ahead), `held`, `leaving` and `ended`.
     enum Phase: Sendable {
-        /// Nothing has been asked yet. Next: `entering`, or `ended` if the contender is given up.
+        /// No request has been sent yet. Next: `entering`, or `ended` if the caller stops waiting.
         case idle
-        /// The node is being created, and the queue is listed right after that. Next: `held` or `proving` if nobody is
-        /// in the way, otherwise `waiting` or `front`; `makingParents` if the path is missing; `recovering` if the
-        /// answer is lost.
+        /// The znode is being created, and a listing of the queue follows immediately. Next: `held` or `verifying` if
+        /// no contender blocks this one, otherwise `waiting` or `firstWaiter`; `creatingParents` if the path does not
+        /// exist; `recovering` if the response is lost.
         case entering(created: Result<Own, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
-        /// The path is being created. Next: `entering`.
+        /// The lock's path is being created. Next: `entering`.
         case makingParents
-        /// The queue is listed again, because what is known of it is not enough, or too old. Next: as after `entering`.
+        /// The queue is being listed again because the last listing is inconclusive or out of date. Next: the same
+        /// phases as after `entering`.
         case listing(Own)
-        /// One particular contender has to go first. Next: `held` or `proving` when it is gone, or `listing` to find
-        /// out who is ahead; `entering` if somebody deletes the own node.
+        /// The contender waits for its predecessor to leave. Next: `held` or `verifying` once it has left, or `listing`
+        /// to check for other contenders ahead; `entering` if another client deletes this contender's znode.
         case waiting(Wait)
-        /// All contenders ahead hold permits, and any of them may be the next to go. Next: `listing` when somebody
-        /// comes or goes.
+        /// The contender is the first waiter of a semaphore. All contenders ahead hold permits, and any of them may
+        /// release next. Next: `listing` when a contender joins or leaves the queue.
         case front(Own)
-        /// Nobody is ahead, but too little of the lease is left, so a write has to prove the session. Next: `held`.
+        /// The lock is free for this contender, but too little of the lease remains, so a quorum write must verify the
+        /// session first. Next: `held`.
         case proving(Own)
-        /// The lock is held. With `isLost`, the lease is over, but the node may still exist. Next: `leaving` when the
-        /// lock is released; `ended` when the node or the session is gone.
+        /// The lock has been granted. If `isLost` is true, the lease has ended but the znode may still exist. Next:
+        /// `leaving` when the lock is released; `ended` when the znode is deleted or the session ends.
         case held(Own, isLost: Bool)
-        /// The answer to the creation was lost, and the contender finds out whether there is a node. Next: `adopting`
-        /// if there is one, otherwise `entering`.
+        /// The response to the create request was lost, and the contender is checking whether the znode exists. Next:
+        /// `adopting` if it does, otherwise `entering`.
         case recovering(
-            passed: Result<Void, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?, isSecondLook: Bool)
-        /// A node of this attempt was found, and is read to see which session it belongs to. Next: as after `entering`.
+            flushed: Result<Void, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?, isSecondCheck: Bool)
+        /// A znode with this attempt's UUID was found and is being read to check which session owns it. Next: the same
+        /// phases as after `entering`.
         case adopting(name: String, queue: QueueListing)
-        /// A step has failed that may succeed later. It is begun again after a pause, or with the next connection if
-        /// that comes first.
+        /// A step failed with a transient error. It is retried after a back-off or when the session reconnects,
+        /// whichever comes first.
         case stalled(Step)
-        /// A step has to wait for the end of a pause, and is begun then.
+        /// A step begins when the current pause ends. Reconnecting does not shorten the pause.
         case resting(Step)
-        /// The nodes are being removed. Next: `ended` when none is left.
+        /// The contender's znodes are being deleted. Next: `ended` when none remains.
         case leaving
-        /// The session has expired, and the place in the queue is lost with it. Next: `entering` in the next session.
+        /// The session has expired, so the contender has lost its position in the queue. Next: `entering` in the next
+        /// session.
         case betweenSessions
-        /// Nothing of the contender is left.
+        /// The contender has finished, and there is nothing left to clean up.
         case ended
 
-        /// Whether the contender has a place in the queue, and waits.
+        /// Whether the contender has a znode in the queue and is waiting for the lock.
         var hasPlace: Bool {
             switch self {
             case .listing, .waiting, .front, .proving, .adopting: true
@@ -358,41 +368,41 @@ extension QueueMachine {
 
 // MARK: - Events and actions
 
-/// The events that a contender is told of, and the actions that it asks for.
+/// The machine's inputs (events) and outputs (actions).
 extension QueueMachine {
     enum Event: Sendable {
-        /// Enter the queue in the current session. `uuid` was never used before. `isVacant` means that nobody else is
-        /// expected in the queue.
+        /// Enter the queue in the current session. `uuid` must never have been used before. `expectsEmptyQueue` is true
+        /// if no other contender is expected in the queue.
         case enter(uuid: String, isConnected: Bool, isVacant: Bool = false)
-        /// Begin in a place that somebody else has taken; see ``isPlaced``.
+        /// Start with a znode that a ``MultiLockMachine`` has created. See ``isPartOfMultiLock``.
         case placed(Own, uuid: String, isConnected: Bool, Result<QueueListing, RequestFailure>)
-        /// The own node was created, or the request has failed. `isFirst` means that it is certain that nobody is
-        /// ahead.
+        /// The result of creating the contender's znode. `isFirst` is true if the znode is known to be first in the
+        /// queue.
         case created(Result<Own, RequestFailure>, isFirst: Bool = false)
         case listed(step: Int, Result<QueueListing, RequestFailure>)
         case parentsMade(step: Int, Result<Void, RequestFailure>)
-        /// The node exists, and is watched from now on. The failure `noNode` means that it is gone.
+        /// The result of setting a watch on a znode. The failure `noNode` means that the znode has been deleted.
         case watched(String, Result<Void, RequestFailure>)
         /// A watch has fired.
         case changed(String, WatchEvent.Kind)
-        /// Somebody has written a request to give up the lock into this node, which is the contender's own.
+        /// Another client has written a revocation request to this znode, which belongs to the contender.
         case revocationRequested(String, RevocationRequest)
         case looked(step: Int, Result<ParentData, RequestFailure>)
-        /// The answer to a write to the own node.
+        /// The result of touching the contender's znode.
         case poked(String, Result<Void, RequestFailure>)
-        /// The writer that holds the lock wants to be a reader from now on.
+        /// The writer that holds the lock requests a downgrade to a reader.
         case downgrade
-        /// The reader's node has taken the place of the writer's, or the request has failed.
+        /// The result of replacing the writer's znode with a reader's.
         case replaced(String, Result<Void, RequestFailure>)
-        /// A holder in the same session has finished, and its node is about to be deleted.
+        /// A holder in the same session has finished, and its znode is about to be deleted.
         case predecessorYielded(String)
         case proved(step: Int, Result<Void, RequestFailure>)
-        /// This node was found to be gone. It may be an earlier node of the contender, which has another one by now.
+        /// This znode was found to be missing. It may be an earlier znode that the contender has since replaced.
         case nodeGone(String)
-        /// The lease can no longer be trusted, although no end of the session was reported.
+        /// The lease can no longer be trusted, although the session has not been reported as ended.
         case leaseEnded(LossReason)
         case flushed(step: Int, Result<Void, RequestFailure>)
-        /// `isOurs` means that the node belongs to the current session.
+        /// The result of reading a znode's metadata. `isOurs` is true if the current session owns the znode.
         case nodeRead(step: Int, Result<(czxid: Int64, isOurs: Bool), RequestFailure>)
         case deleted(name: String, Result<Void, RequestFailure>)
         case paused(step: Int)
@@ -400,72 +410,76 @@ extension QueueMachine {
         case suspended
         case sessionEnded(ZooKeeperError.Code)
         case giveUp(Departure)
-        /// The caller that has given up or released has waited long enough for the clean-up.
+        /// The caller has released the lock or stopped waiting, and its wait for the clean-up has timed out.
         case patienceEnded
         case release
     }
 
     enum Action: Hashable, Sendable {
-        /// Create the contender's node. A `list` follows without waiting for the answer, unless nobody else is
-        /// expected.
+        /// Create the contender's znode. Unless the queue is expected to be empty, a `list` action follows without
+        /// waiting for the response.
         case create(prefix: String)
         case list(step: Int)
-        /// List the queue, and watch for contenders that come and go. A change is reported as one of
+        /// List the queue and set a child watch on it. The watch is reported under the name
         /// ``QueueMachine/allChildren``.
         case listAndWatch(step: Int)
         case makeParents(step: Int)
-        /// Read a node and watch it. `exists` would not do: it leaves a watch behind on a node that is gone, and
-        /// reports nothing about a node that the contender may not read.
+        /// Read a znode and watch it. `exists` is unsuitable because it leaves a watch behind if the znode is missing,
+        /// and because it reports no events for a znode that the contender has no permission to read.
         case watch(String)
         /// Read the parent's data.
         case look(step: Int)
-        /// Write to the own node without changing its data, so that whoever watches it looks at the queue again.
+        /// Rewrite the contender's znode with the same data, so that its watchers list the queue again.
         case poke(String)
-        /// In one transaction: create a reader's node and delete the writer's.
+        /// Create a reader's znode and delete the writer's in one transaction.
         case replace(String, with: String)
         /// Report the result of a downgrade.
         case tellDowngrade(Result<Own, RequestFailure>)
-        /// Make a write that proves that the session lives and that the own node exists.
+        /// Send a quorum write to verify that the session is alive and that the contender's znode exists.
         case prove(Own, step: Int)
-        /// Make a write that changes nothing and that a quorum agrees to. By then, whatever was sent over a lost
-        /// connection has been executed, or never will be. (`sync` proves nothing, since even a deposed leader answers
-        /// it.)
+        /// Send a quorum write that changes nothing. Once it completes, any request sent over a lost connection has
+        /// either been executed or never will be. `sync` gives no such guarantee, because even a deposed leader
+        /// responds to it.
         case flush(step: Int)
         case readNode(String, step: Int)
-        /// Delete a node. `recording` means that the same transaction records it in the parent as the last head.
+        /// Delete a znode. If `recording` is true, the same transaction records the znode in the parent's data as the
+        /// last head.
         case delete(String, recording: Bool)
-        /// The body has ended. If the next contender is in the same session, it can be told before the deletion.
+        /// The body has ended. If the next contender uses the same session, it can be notified before the znode is
+        /// deleted.
         case yield(Own)
-        /// Wait, and come back with `paused`.
+        /// Wait, and then send the `paused` event.
         case pause(Pause, step: Int)
-        // Indirect, since this is several times as large as the others.
+        // Indirect, because this case is several times larger than the others.
         indirect case tellPosition(Own, QueueView)
         case grant(Own)
-        /// Tell the holder that its lease is over, although nobody has released it.
+        /// Notify the holder that its lease has ended without a release.
         case lose(LossReason)
-        /// Tell the holder that it is asked to give up the lock.
+        /// Notify the holder of a revocation request.
         case tellRevocation(RevocationRequest)
         /// Resume the callers that wait for the acquire or the release.
         case depart(Departure, QueueView.Ahead?)
-        /// The session is over. Come back with `enter` in the next one.
+        /// The session has ended. Send the `enter` event again in the next session.
         case awaitSession
-        /// The place in the queue is lost, or there are two of them, and a ``MultiLockMachine`` has to take a new one.
-        /// This is the last action.
+        /// The contender's znode is missing or has a duplicate, so the ``MultiLockMachine`` must enter the queues
+        /// again. No action follows this one.
         case displaced
-        /// Report a node that could not be removed. It stays until the session ends.
+        /// Report a znode that could not be deleted. It remains until the session ends.
         case leaveBehind(String, RequestFailure)
-        /// Report that the own node may not be written to, so that whoever is behind learns late of free permits.
+        /// Report that the contender's znode could not be written to, which means that later waiters will be slow to
+        /// notice free permits.
         case cannotPoke(String, RequestFailure)
-        /// Nothing of this contender is left.
+        /// The contender has finished, and there is nothing left to clean up.
         case end
     }
 
     enum Pause: Hashable, Sendable {
-        /// The server was too busy, or something unexpected went wrong. Try again soon, with pauses that grow.
+        /// A short pause before a retry, after the server was too busy or an unexpected error occurred. It grows with
+        /// each attempt.
         case backOff(attempt: Int)
-        /// Long enough that a request sent over a lost connection can no longer be executed.
+        /// A pause long enough that a request sent over a lost connection can no longer be executed.
         case untilStragglersAreGone
-        /// Until another proof can make the lease valid.
+        /// A pause until another quorum write can make the lease valid.
         case untilNextProof
     }
 }
@@ -476,14 +490,14 @@ extension QueueMachine {
     enum WatchProgress: Hashable, Sendable {
         case asked
         case set
-        /// The watch is not allowed, or not possible.
+        /// The watch failed permanently, for example because the contender has no permission to read the znode.
         case refused
     }
 
-    /// The watches of one connection and their progress, by the names of the nodes.
+    /// The state of each watch in one connection, by znode name.
     ///
-    /// A contender has three at a time: on its predecessor, on its own node and on the forerunner. A dictionary would
-    /// be several times as large, and would need an allocation for each acquire.
+    /// A contender watches up to three znodes at a time: its own, its predecessor's and its second predecessor's. A
+    /// dictionary would be several times larger and would need an allocation for each acquire.
     struct Watches: Sendable {
         private var known = InlineBag<(name: String, progress: WatchProgress)>()
 

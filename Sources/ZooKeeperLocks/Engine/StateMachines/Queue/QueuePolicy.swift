@@ -1,44 +1,45 @@
-/// How a queue is served: what a contender asks for, which of those ahead are in its way, and what tells it that they
-/// are gone.
+/// The rules of a queue: what a contender requests, which contenders ahead block it, and how it detects that they have
+/// left.
 ///
-/// All queues are first come, first served, and differ in who may hold together. A ``QueueMachine`` is created with a
-/// policy, and a ``QueueView`` consults it.
+/// All queues are first come, first served. They differ only in which contenders may hold the lock at the same time. A
+/// ``QueueMachine`` is created with a policy, and ``QueueView`` applies it to a listing.
 struct QueuePolicy: Hashable, Sendable {
     var claim: Claim
-    /// The number of permits of a semaphore; `nil` for a lock. It is stored in the parent and compared with what is
-    /// found there.
+    /// The semaphore's total number of permits, or `nil` for a lock. The number is stored in the parent znode, and each
+    /// contender checks that the stored value matches.
     var permits: Int?
     var naming = ContenderNaming.curator
-    /// Whether the contender asks for all permits in order to change their number. Permits that are set aside do not
-    /// count in this case; see ``PermitReserve``.
+    /// Whether the contender ignores reserved permits, because it requests all permits in order to resize the
+    /// semaphore. See ``PermitReserve``.
     var passesReserve = false
-    /// The permits that the asking task has already; `nil` if it has none.
+    /// The permits that the requesting task already holds, if any.
     var held: HeldPermits?
 
     static let exclusive = QueuePolicy(claim: .exclusive)
     static let read = QueuePolicy(claim: .read)
     static let write = QueuePolicy(claim: .write)
 
-    /// Returns the policy for `count` permits of a semaphore that has `total`.
+    /// Returns the policy for acquiring `count` of a semaphore's `total` permits.
     static func permits(_ count: Int, of total: Int) -> QueuePolicy {
         QueuePolicy(claim: .permits(count), permits: total)
     }
 
-    /// Returns the policy for all permits of a semaphore, to change their number.
+    /// Returns the policy for acquiring all permits of a semaphore in order to resize it.
     static func whole(of total: Int) -> QueuePolicy {
         QueuePolicy(claim: .permits(total), permits: total, passesReserve: true)
     }
 
-    /// Returns whether this contender has to wait until `ahead` is gone. For a semaphore, the sum of the permits
-    /// decides instead.
-    func isInTheWay(_ ahead: ContenderName, _ rules: QueueRules) -> Bool {
+    /// Returns whether this contender must wait for `ahead` to leave. For a semaphore, the sum of the permits decides
+    /// instead.
+    func isInTheWay(_ ahead: ContenderName, _ injectedBugs: QueueRules) -> Bool {
         switch claim {
-        case .read: ahead.claim != .read && !(rules.readsPastWriters && ahead.claim == .write)
+        case .read: ahead.claim != .read && !(injectedBugs.readsPastWriters && ahead.claim == .write)
         case .exclusive, .write, .permits: true
         }
     }
 
-    /// Returns how many permits a contender takes. One that is not a semaphore's wants to be alone, and takes them all.
+    /// Returns the number of permits that a contender takes. A contender that is not a semaphore's needs exclusive
+    /// access, so it takes all of them.
     func weight(_ contender: ContenderName) -> Int {
         guard let permits else { return 0 }
         if passesReserve, PermitReserve.isPart(contender) { return 0 }
@@ -46,24 +47,24 @@ struct QueuePolicy: Hashable, Sendable {
         return permits
     }
 
-    /// Returns how many permits are set aside by the reserve in `contenders`.
+    /// Returns the number of reserved permits in `contenders`.
     func reserve(in contenders: some Sequence<ContenderName>) -> Int {
         contenders.reduce(0) { $0 + (PermitReserve.isPart($1) ? weight($1) : 0) }
     }
 
-    /// Returns why this contender would not be granted its permits as long as nobody in `ahead` gives up; `nil` if it
-    /// would.
+    /// Returns why this contender can never be granted its permits unless a contender in `ahead` stops waiting, or
+    /// `nil` if the request can be satisfied.
     ///
-    /// - Parameter reserve: How many permits are set aside in `ahead`.
+    /// - Parameter reserve: The number of reserved permits in `ahead`.
     func deadEnd(
         _ own: ContenderName, behind ahead: some Sequence<ContenderName>, reserve: Int
     ) -> QueueView.DeadEnd? {
         guard let permits else { return nil }
         if reserve + weight(own) > permits {
-            // Whoever wants all permits may be about to change their number, which gives the reserve back.
+            // A contender that requests all permits may be about to resize the semaphore, which frees the reserve.
             return ahead.contains { weight($0) == permits } ? nil : .reserve(reserve)
         }
-        // The permits may have been lost in the meantime, together with the entry.
+        // The task may have lost its permits in the meantime, in which case their znode is no longer in the queue.
         guard let held, ahead.contains(where: { $0.sequence == held.last }) else { return nil }
         let isStuck =
             reserve + weight(own) + held.permits > permits
@@ -71,35 +72,35 @@ struct QueuePolicy: Hashable, Sendable {
         return isStuck ? .ownPermits(held.permits) : nil
     }
 
-    /// Returns whether nobody can take the place of `predecessor`. If so, it is this contender's turn when the
-    /// predecessor is gone and nobody else is in the way. A writer may become a reader in its own place, ahead of those
-    /// who wait, but other readers do not mind that reader.
+    /// Returns whether the deletion of `predecessor` shows that its position no longer blocks this contender. If so,
+    /// and no other contender blocks it, this contender can take the lock. The exception is a writer, which may have
+    /// downgraded to a reader at the same position. That reader blocks every waiter except other readers.
     func isConclusive(_ predecessor: ContenderName) -> Bool {
         claim == .read || predecessor.claim != .write
     }
 
-    /// Returns whether it is worth watching the contender ahead of `predecessor`, too. It is if those ahead hold one by
-    /// one, and leave in order.
+    /// Returns whether it is useful to watch the contender ahead of `predecessor` as well. This is the case when the
+    /// blocking contenders hold the lock one at a time and therefore leave in order.
     func watchesForerunner(of predecessor: ContenderName) -> Bool {
         claim == .read || predecessor.claim == .exclusive
     }
 
-    /// Whether sums of permits decide. A single node tells little about them, so the queue is listed again whenever a
-    /// watched node changes.
+    /// Whether grants depend on a sum of permits. A single znode says little about that sum, so the queue is listed
+    /// again whenever a watched znode changes.
     var isCounted: Bool { permits != nil }
 
-    /// Whether nobody else can hold at the same time, so that the holder is the head of the queue.
+    /// Whether the contender holds the lock alone, which means that the holder is the head of the queue.
     var excludesAll: Bool { claim == .exclusive || claim == .write }
 
-    /// The data that the path is created with.
+    /// The initial data of the parent znode.
     var parentData: [UInt8] { permits.map(ParentData.semaphore) ?? ParentData.empty }
 
     func prefix(uuid: String) -> String { ContenderName.prefix(uuid: uuid, claim: claim, naming: naming) }
 }
 
-/// Permits that a task has while it asks for more of the same semaphore.
+/// The permits that a task already holds while it requests more from the same semaphore.
 struct HeldPermits: Hashable, Sendable {
     var permits: Int
-    /// The last of the entries by which it has them.
+    /// The sequence number of the last znode through which the task holds them.
     var last: SequenceNumber
 }

@@ -1,38 +1,39 @@
-/// Faults for tests to build into the queue. Each flag breaks a rule that safety rests on. The simulation and the soak
-/// set one at a time, and have to notice the consequences. Everybody else uses ``sound``.
+/// Bugs that tests deliberately inject into ``QueueMachine``. Each flag breaks one rule that correctness depends on.
+/// The simulation and the soak test enable one flag at a time and must detect the resulting violation. Production code
+/// always uses ``none``.
 struct QueueRules: Hashable, Sendable {
-    /// Whether the deletion of the predecessor's node is always a grant. But the predecessor may have been a waiter
-    /// that gave up.
+    /// Bug: grants the lock whenever the predecessor's znode is deleted, although the predecessor may have been a
+    /// waiter that stopped waiting.
     var grantsOnAnyDeletion = false
-    /// Whether a watch that was set in one connection counts in the next. But what happened in between is reported in
-    /// no particular order.
+    /// Bug: trusts watches from a previous connection, although events that occur during a disconnection are delivered
+    /// in no particular order.
     var keepsArmsAcrossConnections = false
-    /// Whether every node with the contender's identifier is its own. But the node may belong to a session that is
-    /// about to end.
+    /// Bug: adopts any znode with the contender's UUID, although it may belong to a session that is about to end.
     var adoptsNodesOfOldSessions = false
-    /// Whether names are compared as text. But numbers become negative.
+    /// Bug: compares sequence numbers as text, which gives the wrong order once they become negative.
     var ordersByText = false
-    /// Whether a contender that gives up leaves its node in the queue.
+    /// Bug: leaves the znode in the queue when the contender stops waiting.
     var forgetsCleanUp = false
-    /// Whether any event of the predecessor's node is a grant. But perhaps only its data has changed.
+    /// Bug: treats any event on the predecessor's znode as a deletion, although only its data may have changed.
     var grantsOnAnyEvent = false
-    /// Whether a contender that gives up records itself in the parent as the last head. But others may still be ahead
-    /// of it.
+    /// Bug: records a contender that stops waiting as the last head, although other contenders may still be ahead of
+    /// it.
     var recordsWhenGivingUp = false
-    /// Whether each attempt to create a node uses a new UUID. But the attempt before may have been executed.
+    /// Bug: retries a create request with a new UUID, although the previous request may have succeeded.
     var usesNewUUIDOnRetry = false
-    /// Whether the contender ignores what happens to its own node.
+    /// Bug: ignores the deletion of the contender's own znode.
     var ignoresOwnNode = false
-    /// Whether a reader waits for exclusive locks, but not for writers.
+    /// Bug: makes a reader wait for exclusive locks but not for writers.
     var readsPastWriters = false
-    /// Whether a contender that waits for permits watches only the last of the holders.
+    /// Bug: makes the first waiter of a semaphore watch only the last holder instead of all holders.
     var watchesOneHolder = false
-    /// Whether a contender that is granted permits does not tell the one behind, which believes that it still waits.
+    /// Bug: does not touch the znode after permits are granted, so the successor believes that this contender is still
+    /// waiting.
     var forgetsPoke = false
-    /// Whether a contender that is granted the lock at once counts as the head. But there may be other readers ahead of
-    /// a reader.
+    /// Bug: treats every contender that is granted the lock immediately as the head, although a reader may have other
+    /// readers ahead of it.
     var takesHoldersForFirst = false
-    /// Whether a node that the contender may not read counts as watched. But the contender is told nothing about it.
+    /// Bug: treats an unreadable znode as watched, although the contender receives no events for it.
     var trustsSilence = false
 
     static let sound = QueueRules()

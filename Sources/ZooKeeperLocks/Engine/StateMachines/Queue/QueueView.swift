@@ -1,56 +1,56 @@
-/// What one listing of the lock's children means for one contender.
+/// One contender's position in the queue, derived from one listing of the lock's children.
 struct QueueView: Hashable, Sendable {
-    /// When it is this contender's turn, as far as the listing shows.
+    /// The condition under which the contender can be granted the lock, according to the listing.
     enum Opening: Hashable, Sendable {
         case now
-        /// Not before the predecessor is gone. `isHead` means that the turn comes at once then, because nobody is ahead
-        /// of the predecessor, or can get there.
+        /// The predecessor must leave first. If `isHead` is true, that is also sufficient, because no contender is or
+        /// can get ahead of the predecessor.
         case afterPredecessor(isHead: Bool)
-        /// When enough of the contenders ahead are gone, all of which hold permits.
+        /// All contenders ahead hold permits, and enough of them must release.
         case afterSome
     }
 
-    /// Why a contender for permits would not be granted them, as long as nobody ahead gives up.
+    /// The reason why a request for permits can never be granted unless a contender ahead stops waiting.
     enum DeadEnd: Hashable, Sendable {
-        /// So many permits are set aside that too few are left.
+        /// The given number of permits is reserved, which leaves too few for the request.
         case reserve(Int)
-        /// This contender, or somebody ahead, waits for permits that the asking task has, and keeps until it is granted
-        /// these, too.
+        /// This contender, or one ahead of it, is waiting for permits that the requesting task already holds. The task
+        /// keeps those permits until this request is granted, so it would deadlock.
         case ownPermits(Int)
     }
 
-    /// What is kept for a contender that waits in vain.
+    /// The position that is reported to a caller that does not get the lock.
     struct Ahead: Hashable, Sendable {
         var count: Int
         var head: String
     }
 
-    /// How many contenders are ahead.
+    /// The number of contenders ahead.
     var ahead = 0
-    /// The nearest contender ahead that is in the way; `nil` if there is none.
+    /// The nearest contender ahead that blocks this one, if any.
     var predecessor: ContenderName?
-    /// The next contender in the way, ahead of the predecessor; `nil` if there is none, or if it is not worth watching.
+    /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help.
     var forerunner: ContenderName?
     /// The first contender in the queue, which holds the lock or is next to hold it.
     var head: ContenderName
     var opening = Opening.now
     var deadEnd: DeadEnd?
-    /// Whether somebody is behind, who may believe that this contender still waits.
+    /// Whether any contender is queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
-    /// Other nodes of the same attempt to enter, ahead of this one and behind it. They exist if the client created a
-    /// node again because an answer was lost.
+    /// Duplicate znodes with the same UUID, ahead of this one and behind it. They can exist if the client created its
+    /// znode again after a lost response.
     var earlierSibling: ContenderName?
     var laterSiblings: [ContenderName] = []
 
-    /// Evaluates a listing for the contender with the node `own`; `nil` if there is no such node in `queue`, because
-    /// somebody removed it.
+    /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`
+    /// because another client deleted it.
     ///
-    /// - Parameter uuid: The identifier of a contender that may have more than one node; otherwise `nil`.
+    /// - Parameter uuid: The contender's UUID if it may have duplicate znodes, otherwise `nil`.
     init?(
         _ queue: QueueListing, own: ContenderName?, uuid: String?, policy: QueuePolicy = .exclusive,
-        rules: QueueRules = .sound
+        injectedBugs: QueueRules = .sound
     ) {
-        guard let own, let ahead = queue.ahead(of: own, rules) else { return nil }
+        guard let own, let ahead = queue.ahead(of: own, injectedBugs) else { return nil }
         self.ahead = ahead.count
         head = ahead.first ?? own
         if let uuid {
@@ -59,7 +59,7 @@ struct QueueView: Hashable, Sendable {
             }
         }
         hasFollowers = queue.contenders.count - 1 - ahead.count > laterSiblings.count
-        for contender in ahead.reversed() where policy.isInTheWay(contender, rules) {
+        for contender in ahead.reversed() where policy.isInTheWay(contender, injectedBugs) {
             guard predecessor != nil else {
                 predecessor = contender
                 continue
@@ -71,17 +71,19 @@ struct QueueView: Hashable, Sendable {
         if let permits = policy.permits {
             forerunner = nil
             let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
-            // If those ahead want more than there are, the last of them waits, too, and tells when it is granted. A
-            // reserve may be put ahead of holders, and says nothing about that.
-            var wanted = -reserve
+            // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
+            // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
+            // contenders that already hold permits.
+            var requested = -reserve
             for contender in ahead {
-                // In a long queue, most contenders need not be counted.
-                guard wanted <= permits else { break }
-                wanted += policy.weight(contender)
+                // Stop early, so that most of a long queue is never counted.
+                guard requested <= permits else { break }
+                requested += policy.weight(contender)
             }
             opening =
-                wanted + reserve + policy.weight(own) <= permits
-                ? .now : wanted <= permits && !rules.watchesOneHolder ? .afterSome : .afterPredecessor(isHead: false)
+                requested + reserve + policy.weight(own) <= permits
+                ? .now
+                : requested <= permits && !injectedBugs.watchesOneHolder ? .afterSome : .afterPredecessor(isHead: false)
             deadEnd = policy.deadEnd(own, behind: ahead, reserve: reserve)
         } else {
             opening = .afterPredecessor(isHead: forerunner == nil && policy.isConclusive(predecessor))

@@ -1,15 +1,15 @@
 import ZooKeeper
 
-/// The turns that the tasks of a process take with one contender's znode, as a pure value: events in, actions out; no
-/// clock, no I/O, no concurrency.
+/// The state machine that lets the tasks of one process take turns holding a lock through a single znode. It is a pure
+/// value that turns events into actions, with no clock, I/O or concurrency.
 ///
-/// Tasks are served in the order in which they ask. The znode is given back when no task of this process wants it any
-/// more, or when others wait and this process has had its share of turns. The tasks that still wait here then queue
-/// again, at the end and in the same order, with another znode.
+/// Tasks are served in the order of their requests. The znode is released when no local task needs it any more, or when
+/// other processes are waiting and this one has used its share of turns. In the second case, the remaining tasks keep
+/// their order and queue again behind the other processes, with a new znode.
 ///
-/// When the znode is granted, it is not known whether others wait. If the process had to wait for others, it expects
-/// them to come again. Otherwise it looks at the queue when that begins to matter, while the turns go on, and is told
-/// of newcomers from then on; see ``Others``.
+/// When the znode is granted, the machine does not know whether other processes are waiting. If this process had to
+/// wait, it assumes that the others will return. Otherwise it lists the queue once that becomes relevant, without
+/// interrupting the turns, and from then on a watch reports new contenders. See ``Contention``.
 struct TurnMachine<Waiter: Sendable>: Sendable {
     let maxConsecutive: Int
     let linger: Duration
@@ -17,20 +17,20 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private(set) var node = Node.none
     private(set) var holder: Turn?
     private(set) var line = WaitingLine<Waiter>()
-    /// The ticket of the first task in line, if the task wants the lock only if it is free, and the look at the queue
-    /// has yet to tell.
-    private var trier: UInt64?
-    /// The turns whose lease was lost, and which have not ended yet.
-    private var losing: Set<Turn> = []
-    private var others = Others.unknown
-    private var hasLooked = false
-    /// Whether somebody asks the process to give up the lock.
+    /// The ticket of the first waiting task, if that task wants the lock only if it is available and is waiting for the
+    /// queue listing to find out.
+    private var tryTicket: UInt64?
+    /// The turns that have lost their lease but have not ended yet.
+    private var lostTurns: Set<Turn> = []
+    private var contention = Contention.unknown
+    private var hasRequestedListing = false
+    /// Whether another client has asked this process to release the lock.
     private var isRevoked = false
     private var lastTurn: UInt32 = 0
     private var lastNode = 0
-    /// Since when nobody here has held the lock or waited for it.
+    /// The time since which no local task has held the lock or waited for it.
     private var idleSince = Duration.zero
-    /// When ``woken(at:)`` has to be called; `nil` if it need not be.
+    /// The time at which ``woken(at:)`` must be called, or `nil` if no call is needed.
     private(set) var wakesAt: Duration?
     private var actions: [Action] = []
 
@@ -43,89 +43,89 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     private let beforeFirstTurn: UInt32
 
-    /// Returns the actions to carry out, in this order, and forgets them.
+    /// Removes and returns the pending actions, in the order in which they must be performed.
     mutating func takeActions() -> [Action] {
         if actions.isEmpty { return [] }
         defer { actions = [] }
         return actions
     }
 
-    // MARK: Requests of tasks
+    // MARK: Requests from tasks
 
-    /// Takes a turn if the znode is here, and nobody here holds or waits.
+    /// Starts a turn immediately if the process holds the znode and no local task holds the lock or is waiting for it.
     mutating func take() -> Turn? {
-        guard case .held(let node, let czxid) = node, holder == nil, line.isEmpty, mayGoOn, !mustLookFirst else {
+        guard case .held(let node, let czxid) = node, holder == nil, line.isEmpty, mayBeginTurn, !mustListFirst else {
             return nil
         }
         return begin(node, czxid)
     }
 
-    /// Asks for a turn, at the end of the line.
+    /// Requests a turn, behind any tasks that are already waiting.
     ///
-    /// - Parameter mayWait: `false` for a task that wants a turn only at once, or if the lock is free.
+    /// - Parameter mayWait: Pass `false` if the task wants a turn only if the lock is available now.
     mutating func ask(_ waiter: Waiter, mayWait: Bool = true) -> Answer {
         if let turn = take() { return .taken(turn) }
         guard mayWait || mayBeFree else { return .refused(ahead: localAhead + line.count) }
         let ticket = line.append(waiter)
         switch node {
-        case .none: enterQueue(trier: mayWait ? nil : ticket)
+        case .none: enterQueue(tryTicket: mayWait ? nil : ticket)
         case .held:
-            if !mayWait { trier = ticket }
-            if others == .unknown { look() }
+            if !mayWait { tryTicket = ticket }
+            if contention == .unknown { requestListing() }
         case .entering: break
         }
         return .waits(ticket: ticket, ahead: localAhead + line.count - 1)
     }
 
-    /// Removes a task that does not want to wait any longer.
+    /// Removes a task that has stopped waiting.
     mutating func leave(_ ticket: UInt64, at now: Duration) -> Leave {
         let ahead = localAhead
         guard let (waiter, place) = line.remove(ticket) else { return .tooLate }
-        if trier == ticket { trier = nil }
+        if tryTicket == ticket { tryTicket = nil }
         if line.isEmpty, case .entering(let entry, _) = node, !rules.forgetsEntry {
             node = .none
             actions.append(.withdraw(node: entry, waiter))
             return .withdraws
         }
-        rest(at: now)
+        lingerIfIdle(at: now)
         return .left(waiter, ahead: ahead + place)
     }
 
     /// Ends a turn when its body has ended.
     mutating func ended(_ turn: Turn, at now: Duration) {
-        if losing.remove(turn) != nil { return actions.append(.giveBack(node: turn.node)) }
+        if lostTurns.remove(turn) != nil { return actions.append(.giveBack(node: turn.node)) }
         guard holder == turn else { return }
         holder = nil
-        goOn()
-        rest(at: now)
+        advance()
+        lingerIfIdle(at: now)
     }
 
     mutating func woken(at now: Duration) {
         wakesAt = nil
         guard case .held = node, holder == nil, line.isEmpty else { return }
-        if now - idleSince >= linger { giveBack() } else { wake() }
+        if now - idleSince >= linger { releaseNode() } else { wake() }
     }
 
-    // MARK: Changes of the znode
+    // MARK: Znode events
 
-    /// - Parameter hasWaited: Whether others were ahead.
+    /// - Parameter hasWaited: Whether other contenders were ahead in the queue.
     mutating func granted(_ entry: Int, czxid: Int64, hasWaited: Bool) {
         guard case .entering(entry, _) = node else { return actions.append(.giveBack(node: entry)) }
         node = .held(entry, czxid: czxid)
-        (others, hasLooked, isRevoked, lastTurn) = (
+        (contention, hasRequestedListing, isRevoked, lastTurn) = (
             hasWaited ? .expected(counted: 0) : .unknown, false, false, beforeFirstTurn
         )
-        goOn()
+        advance()
     }
 
-    /// Handles an entry that will not be granted. `isTaken` means that somebody else has the lock, and that the entry
-    /// was not meant to wait.
+    /// Handles a queue entry that will not be granted. `isTaken` is true if another contender holds the lock and the
+    /// entry was not allowed to wait.
     mutating func departed(_ entry: Int, isTaken: Bool) {
-        guard case .entering(entry, let trier) = node else { return }
+        guard case .entering(entry, let tryTicket) = node else { return }
         node = .none
-        guard isTaken, let trier else { return actions.append(.fail(line.removeAll(), node: entry)) }
-        if let (waiter, _) = line.remove(trier) { actions.append(.fail([waiter], node: entry)) }
-        if !line.isEmpty { enterQueue(trier: nil) }
+        guard isTaken, let tryTicket else { return actions.append(.fail(line.removeAll(), node: entry)) }
+        if let (waiter, _) = line.remove(tryTicket) { actions.append(.fail([waiter], node: entry)) }
+        if !line.isEmpty { enterQueue(tryTicket: nil) }
     }
 
     mutating func lost(_ entry: Int, _ reason: LossReason) {
@@ -134,130 +134,133 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         node = .none
         wakesAt = nil
         if let holder {
-            // The znode may still exist, and be in the way of others, until the body of the turn has ended.
-            losing.insert(holder)
+            // The znode may still exist. Keep it, and so block other contenders, until the turn's body has ended.
+            lostTurns.insert(holder)
             actions.append(.lose(holder, reason))
         } else {
             actions.append(.giveBack(node: entry))
         }
         holder = nil
-        if !line.isEmpty { enterQueue(trier: trier.take()) }
+        if !line.isEmpty { enterQueue(tryTicket: tryTicket.take()) }
     }
 
-    /// Gives back the znode after the turn that is under way, because somebody asks for the lock.
+    /// Handles a revocation request by releasing the znode after the current turn.
     mutating func revoked(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
         isRevoked = true
-        goOn()
+        advance()
     }
 
-    // MARK: Others in the queue
+    // MARK: Other contenders
 
-    /// Records that nobody else is in the queue, and that newcomers are reported from now on.
+    /// Records that the queue contains no other contender, and that a watch will report new ones.
     mutating func sawNobody(_ entry: Int) {
-        guard case .held(entry, _) = node, others == .unknown else { return }
-        others = .none
-        goOn()
+        guard case .held(entry, _) = node, contention == .unknown else { return }
+        contention = .none
+        advance()
     }
 
-    /// Records that somebody else is in the queue, or may be.
+    /// Records that the queue contains, or may contain, another contender.
     mutating func sawOthers(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
-        switch others {
-        case .unknown: others = .some(counted: Int(lastTurn - beforeFirstTurn))
-        case .expected(let counted): others = .some(counted: counted)
-        // The newcomer has to wait for the turn that is under way, so that turn counts.
-        case .none: others = .some(counted: holder == nil ? 0 : 1)
+        switch contention {
+        case .unknown: contention = .some(counted: Int(lastTurn - beforeFirstTurn))
+        case .expected(let counted): contention = .some(counted: counted)
+        // The new contender has to wait for the current turn, so that turn counts towards the limit.
+        case .none: contention = .some(counted: holder == nil ? 0 : 1)
         case .some: return
         }
-        goOn()
+        advance()
     }
 
-    /// Records that the look has failed, so others may be there. A task that wants the lock only if it is free asks
-    /// once more, by another znode.
+    /// Records that the listing failed, so other contenders may exist. If a task wants the lock only if it is
+    /// available, it tries again with a new znode.
     mutating func lookFailed(_ entry: Int) {
-        guard let ticket = trier, case .held(entry, _) = node, others == .unknown else { return sawOthers(entry) }
-        trier = nil
+        guard let ticket = tryTicket, case .held(entry, _) = node, contention == .unknown else {
+            return sawOthers(entry)
+        }
+        tryTicket = nil
         node = .none
         wakesAt = nil
-        // The removal comes first, since the new znode must not find the old one ahead of it.
+        // Release first, so that the new znode does not find the old one ahead of it.
         actions.append(.giveBack(node: entry))
-        enterQueue(trier: ticket)
+        enterQueue(tryTicket: ticket)
     }
 
     // MARK: Turns
 
-    /// Whether another turn may begin, as far as is known.
-    private var mayGoOn: Bool {
+    /// Whether another turn may begin, based on what is known so far.
+    private var mayBeginTurn: Bool {
         guard !isRevoked, lastTurn < .max else { return false }
-        switch others {
+        switch contention {
         case .unknown, .none: return true
         case .expected(let counted), .some(let counted): return counted < maxConsecutive || rules.ignoresBound
         }
     }
 
-    /// Whether others may already have waited for as many turns as allowed, so that the process has to look at the
-    /// queue.
-    private var mustLookFirst: Bool {
-        others == .unknown && Int(lastTurn - beforeFirstTurn) >= maxConsecutive && !rules.ignoresBound
+    /// Whether the queue must be listed before the next turn, because other contenders may already have waited for the
+    /// maximum number of turns.
+    private var mustListFirst: Bool {
+        contention == .unknown && Int(lastTurn - beforeFirstTurn) >= maxConsecutive && !rules.ignoresBound
     }
 
-    /// Whether only the servers can tell if the lock is free: there is no znode, or none that may be used before the
-    /// look at the queue has told.
+    /// Whether only the servers can say if the lock is available. This is the case when the process has no znode, or
+    /// may not use its znode until the queue has been listed.
     private var mayBeFree: Bool {
         guard holder == nil, line.isEmpty else { return false }
         return switch node {
         case .none: true
         case .entering: false
-        case .held: mayGoOn && mustLookFirst
+        case .held: mayBeginTurn && mustListFirst
         }
     }
 
-    /// The number of tasks that hold the lock in this process: one or none.
+    /// The number of local tasks that hold the lock, which is 0 or 1.
     private var localAhead: Int { holder == nil ? 0 : 1 }
 
-    private var keepsIdle: Bool {
-        if case .some = others, !rules.lingersOn { return false }
+    private var keepsIdleNode: Bool {
+        if case .some = contention, !rules.lingersOn { return false }
         return linger > .zero
     }
 
-    /// Begins the next turn, or gives back the znode, if the znode is here and no turn is under way.
-    private mutating func goOn() {
+    /// Begins the next turn or releases the znode. Does nothing unless the process holds the znode and no turn is in
+    /// progress.
+    private mutating func advance() {
         guard case .held(let entry, let czxid) = node, holder == nil else { return }
-        guard mayGoOn, !line.isEmpty || keepsIdle else { return giveBack() }
+        guard mayBeginTurn, !line.isEmpty || keepsIdleNode else { return releaseNode() }
         if line.isEmpty { return }
-        if mustLookFirst { return look() }
+        if mustListFirst { return requestListing() }
         guard let waiter = line.popFirst() else { return }
-        trier = nil
+        tryTicket = nil
         actions.append(.grant(waiter, begin(entry, czxid)))
     }
 
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {
         if !rules.keepsTurn || lastTurn == 0 { lastTurn += 1 }
-        switch others {
+        switch contention {
         case .unknown, .none: break
-        case .expected(let counted): others = .expected(counted: counted + 1)
-        case .some(let counted): others = .some(counted: counted + 1)
+        case .expected(let counted): contention = .expected(counted: counted + 1)
+        case .some(let counted): contention = .some(counted: counted + 1)
         }
         let turn = Turn(node: entry, token: FencingToken(rawValue: czxid, turn: lastTurn))
         holder = turn
-        // Most locks are wanted only once, and then there is no need to look at the queue.
-        if others == .unknown, !line.isEmpty || lastTurn - beforeFirstTurn > 1 { look() }
+        // Most locks are acquired only once, so list the queue only when there is a second turn.
+        if contention == .unknown, !line.isEmpty || lastTurn - beforeFirstTurn > 1 { requestListing() }
         return turn
     }
 
-    private mutating func look() {
-        guard case .held(let entry, _) = node, !hasLooked else { return }
-        hasLooked = true
+    private mutating func requestListing() {
+        guard case .held(let entry, _) = node, !hasRequestedListing else { return }
+        hasRequestedListing = true
         actions.append(.look(node: entry))
     }
 
-    /// Keeps the znode for the linger time, or gives it back, if nobody here holds or waits.
-    private mutating func rest(at now: Duration) {
+    /// If no local task holds the lock or is waiting for it, keeps the znode for the linger time or releases it.
+    private mutating func lingerIfIdle(at now: Duration) {
         guard case .held = node, holder == nil, line.isEmpty else { return }
-        guard mayGoOn, keepsIdle else { return giveBack() }
+        guard mayBeginTurn, keepsIdleNode else { return releaseNode() }
         idleSince = now
-        look()
+        requestListing()
         if wakesAt == nil { wake() }
     }
 
@@ -266,68 +269,70 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         actions.append(.wake(at: idleSince + linger))
     }
 
-    private mutating func giveBack() {
+    private mutating func releaseNode() {
         guard case .held(let entry, _) = node else { return }
         node = .none
         wakesAt = nil
-        if let trier = trier.take(), let (waiter, _) = line.remove(trier) { actions.append(.refuse(waiter)) }
-        // The new entry comes before the removal of the old one. So a process that wants the lock all the time is
-        // always in the queue, where others see it.
-        if !line.isEmpty, !rules.forgetsWaiters { enterQueue(trier: nil) }
+        if let tryTicket = tryTicket.take(), let (waiter, _) = line.remove(tryTicket) {
+            actions.append(.refuse(waiter))
+        }
+        // Create the new znode before deleting the old one. A process that needs the lock continuously then stays in
+        // the queue, where other processes can see it.
+        if !line.isEmpty, !rules.forgetsWaiters { enterQueue(tryTicket: nil) }
         actions.append(.giveBack(node: entry))
     }
 
-    private mutating func enterQueue(trier: UInt64?) {
+    private mutating func enterQueue(tryTicket: UInt64?) {
         lastNode += 1
-        node = .entering(lastNode, trier: trier)
-        actions.append(.enter(node: lastNode, onlyIfAvailable: trier != nil))
+        node = .entering(lastNode, tryTicket: tryTicket)
+        actions.append(.enter(node: lastNode, onlyIfAvailable: tryTicket != nil))
     }
 }
 
 // MARK: - Events and actions
 
-/// What the machine is asked, what it answers, and what it keeps in mind.
+/// The machine's results, actions and state.
 extension TurnMachine {
     struct Turn: Hashable, Sendable {
         var node: Int
         var token: FencingToken
     }
 
-    /// The answer to a task that asks for a turn.
+    /// The result of requesting a turn.
     enum Answer: Hashable, Sendable {
         case taken(Turn)
-        /// The task waits, and leaves with this ticket. `ahead` counts the tasks ahead in this process, including the
-        /// one that holds.
+        /// The task must wait, and can use `ticket` to stop waiting. `ahead` is the number of local tasks ahead of it,
+        /// including the holder.
         case waits(ticket: UInt64, ahead: Int)
-        /// The task would have to wait, and does not want to. `ahead` counts the tasks ahead in this process, including
-        /// the one that holds.
+        /// The task would have to wait but is not allowed to. `ahead` is the number of local tasks ahead of it,
+        /// including the holder.
         case refused(ahead: Int)
     }
 
-    /// The answer to a task that leaves the line.
+    /// The result of removing a waiting task.
     enum Leave: Sendable {
-        /// The task has left. `ahead` counts the tasks that were ahead in this process, including the one that holds.
+        /// The task was removed. `ahead` is the number of local tasks that were ahead of it, including the holder.
         case left(Waiter, ahead: Int)
-        /// The task was the last one, and is to be told when the entry into the queue is withdrawn.
+        /// The task was the last waiter. It is notified once the process has left the ZooKeeper queue.
         case withdraws
-        /// The task cannot leave: its turn has come.
+        /// The task cannot be removed because its turn has already been granted.
         case tooLate
     }
 
     enum Action: Sendable {
         case grant(Waiter, Turn)
-        /// Tell the holder of this turn that its lease is over. The turn itself ends later.
+        /// Notify the holder of this turn that its lease has ended. The turn itself ends later.
         case lose(Turn, LossReason)
         /// Enter the queue with a new znode.
         case enter(node: Int, onlyIfAvailable: Bool)
-        /// Leave the queue, and tell this waiter when that is done.
+        /// Leave the queue, and then notify this waiter.
         case withdraw(node: Int, Waiter)
         case giveBack(node: Int)
-        /// Tell these waiters that the entry that all of them waited for has failed.
+        /// Notify these waiters that the queue entry they were waiting for has failed.
         case fail([Waiter], node: Int)
-        /// Tell this waiter, which wanted the lock only if it was free, that somebody else wants it.
+        /// Notify this waiter, which wanted the lock only if it was available, that another contender wants it.
         case refuse(Waiter)
-        /// Look whether somebody else is in the queue, and watch for newcomers.
+        /// List the queue to check for other contenders, and watch for new ones.
         case look(node: Int)
         /// Call ``woken(at:)`` at this time.
         case wake(at: Duration)
@@ -335,20 +340,22 @@ extension TurnMachine {
 
     enum Node: Hashable, Sendable {
         case none
-        /// `trier` is the ticket of a task that wants the lock only if it is free.
-        case entering(Int, trier: UInt64?)
+        /// `tryTicket` identifies a task that wants the lock only if it is available.
+        case entering(Int, tryTicket: UInt64?)
         case held(Int, czxid: Int64)
     }
 
-    /// What the machine knows of others in the queue.
-    enum Others: Hashable, Sendable {
-        /// Nothing. Others may have come before the process looked, so all turns count.
+    /// What the machine knows about other contenders in the queue.
+    enum Contention: Hashable, Sendable {
+        /// The queue has not been listed yet. Other contenders may already be waiting, so all turns count towards the
+        /// limit.
         case unknown
-        /// The process had to wait for others, who may come again. All turns count, whatever the queue looks like.
+        /// The process had to wait for other contenders, which may return. All turns count, regardless of who is in the
+        /// queue.
         case expected(counted: Int)
-        /// No other process is in the queue, and a watch reports newcomers. Turns are not counted.
+        /// No other process is in the queue, and a watch reports new contenders. Turns are not counted.
         case none
-        /// Somebody else is there. `counted` is the number of turns that have counted.
+        /// Another contender is in the queue. `counted` is the number of turns that have counted towards the limit.
         case some(counted: Int)
     }
 }

@@ -1,17 +1,17 @@
-/// The rules that the turns within a process rest on. Only ``sound`` is ever used. The simulation breaks one rule at a
-/// time, and has to notice the consequences.
+/// Bugs that tests deliberately inject into ``TurnMachine``. The simulation enables one at a time and must detect the
+/// resulting violation. Production code always uses ``none``.
 struct TurnRules: Hashable, Sendable {
-    /// Whether the process goes on for as long as its own tasks want the lock. But others wait.
+    /// Bug: keeps granting turns for as long as local tasks request them, although other processes are waiting.
     var ignoresBound = false
-    /// Whether turns are granted after the znode was lost. But somebody else may hold the lock by now.
+    /// Bug: grants turns after the znode was lost, although another process may hold the lock by then.
     var grantsAfterLoss = false
-    /// Whether nobody queues again for the tasks that still wait when the znode is given back.
+    /// Bug: does not enter the queue again for the tasks that are still waiting when the znode is released.
     var forgetsWaiters = false
-    /// Whether all turns with one znode have the same token. But a former turn must be refused, too.
+    /// Bug: gives all turns on one znode the same fencing token, so a stale turn cannot be rejected.
     var keepsTurn = false
-    /// Whether the entry into the queue stays when the last waiting task leaves.
+    /// Bug: leaves the znode in the queue when the last waiting task leaves.
     var forgetsEntry = false
-    /// Whether a znode that nobody here uses is kept even if somebody else comes.
+    /// Bug: keeps an idle znode even when another process joins the queue.
     var lingersOn = false
 
     static let sound = TurnRules()
