@@ -15,26 +15,26 @@ import ZooKeeperTestKit
             ("7f3c0a52111122223333444455556666__lock__0000000012", 12),
             ("7f3c0a52111122223333444455556666__lock__-000000001", -1),
             ("7f3c0a52111122223333444455556666__rlock__0000000012", 12),
-            // A subclass of kazoo's lock whose names Curator understands.
+            // A subclass of kazoo's lock that uses names which Curator recognizes.
             ("7f3c0a52111122223333444455556666-lock-0000000012", 12),
             ("7f3c0a52111122223333444455556666-__WRIT__0000000012", 12),
-            // What this library has ever made, with each naming: a semaphore's, and those of readers and writers.
+            // The semaphore, reader and writer names that this library has written under each naming scheme.
             ("_c_7f3c0a52-1111-2222-3333-444455556666-permits-3-0000000012", 12),
             ("_c_7f3c0a52-1111-2222-3333-444455556666-__READ__0000000012", 12),
             ("_c_7f3c0a52-1111-2222-3333-444455556666-__WRIT__-000000001", -1),
             ("_c_7f3c0a52111122223333444455556666-__READ__0000000012", 12),
             ("_c_7f3c0a52111122223333444455556666-__WRIT__0000000012", 12),
         ] as [(String, Int32)])
-    func contenders(name: String, sequence: Int32) {
+    func contenderNamesAreParsed(name: String, sequence: Int32) {
         #expect(ContenderName(name)?.sequence.rawValue == sequence)
     }
 
-    /// Somebody's own children, of which the lock on their parent must not wait for any.
+    /// An application may create such children under a lock's path, and the lock must not wait for them.
     @Test(arguments: [
         "", "config", "x-0000000001", "-0000000001", "0000000001", "lock-", "lock-0000000003", "block-0000000000",
         "clock-0000000000", "dag__lock__0000000000", "__lock__0000000000", "my__rlock__0000000000",
         "zz-lock-0000000001",
-        // An identifier that is none, or one with something between it and the marker.
+        // The identifier is invalid, or other text separates it from the marker.
         "_c_7f3c-lock-0000000000", "_c_lock-0000000000", "_c_7f3c0a52-1111-2222-3333-44445555666g-lock-0000000000",
         "_c_7f3c0a52-1111-2222-3333-444455556666-clock-0000000000",
         "_c_7f3c0a52-1111-2222-3333-444455556666-my-lock-0000000000",
@@ -44,7 +44,7 @@ import ZooKeeperTestKit
         "x7f3c0a52111122223333444455556666__lock__0000000000",
         "7f3c0a52111122223333444455556666__dag__lock__0000000000",
         "7f3c0a52-1111-2222-3333-444455556666__lock__0000000000",
-        // A number that no server gives.
+        // The server never produces these sequence numbers.
         "_c_7f3c0a52-1111-2222-3333-444455556666-lock-", "_c_7f3c0a52-1111-2222-3333-444455556666-lock-1",
         "_c_7f3c0a52-1111-2222-3333-444455556666-lock-000000001",
         "_c_7f3c0a52-1111-2222-3333-444455556666-lock-00000000001",
@@ -53,12 +53,12 @@ import ZooKeeperTestKit
         "_c_7f3c0a52-1111-2222-3333-444455556666-lock--99999999999",
         "_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000001x",
     ])
-    func others(name: String) {
+    func otherNamesAreRejected(name: String) {
         #expect(ContenderName(name) == nil)
     }
 
     @Test(arguments: ["7f3c0a52-1111-2222-3333-444455556666", "7f3c0a52111122223333444455556666"])
-    func anIdentifierHasHexadecimalDigitsAlone(identifier: String) throws {
+    func identifierAcceptsOnlyHexadecimalDigits(identifier: String) throws {
         for position in identifier.utf8.indices where identifier.utf8[position] != UInt8(ascii: "-") {
             for byte in 1...UInt8(0x7F) {
                 var text = identifier
@@ -83,7 +83,7 @@ import ZooKeeperTestKit
         #expect(!SequenceNumber(rawValue: later).precedes(SequenceNumber(rawValue: earlier)))
     }
 
-    @Test func whateverIsThrownAtItDoesNotCrash() {
+    @Test func randomInputDoesNotCrashParser() {
         var generator = SeededGenerator(seed: 42)
         let pieces = [
             "lock-", "__lock__", "-permits-", "-", "0", "9", "é", "2147483648", "0000000000", "\u{0}", "_c_", "/",

@@ -3,7 +3,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Several queues at once: what the machine asks for, and when.
+/// Tests which actions the multi-lock machine produces, and when.
 @Suite struct MultiLockMachineTests {
     typealias Machine = MultiLockMachine
     typealias Node = MultiLockMachine.Node
@@ -15,7 +15,8 @@ import ZooKeeper
         sequences.enumerated().map { Node(queue: $0, name: Harness.name($1)) }
     }
 
-    /// Two queues, as number 5 in the one and 9 in the other; `ahead` of it stands `other(1)`.
+    /// Returns a contender with sequence numbers 5 and 9 in two queues. `other(1)` is ahead of it in the queues listed
+    /// in `ahead`.
     private func placed(ahead: Set<Int> = [], onlyIfAvailable: Bool = false) -> (Machine, [Machine.Action]) {
         var machine = entered(onlyIfAvailable: onlyIfAvailable)
         _ = machine.handle(.created(.success(.init(names: [Harness.name(5), Harness.name(9)]))))
@@ -36,19 +37,19 @@ import ZooKeeper
 
     private func isGrant(_ action: Machine.Action) -> Bool { if case .grant = action { true } else { false } }
 
-    @Test func allQueuesAreEnteredTogetherAndTheTokenIsAskedFor() {
+    @Test func entersAllQueuesTogetherAndReadsToken() {
         var machine = entered()
         #expect(machine.handle(.listed(step: 1, queue: 0, .success([Harness.name(5)]))) == [])
         let names = [Harness.name(5), Harness.name(9)]
         #expect(machine.handle(.created(.success(.init(names: names)))) == [])
-        let asked = machine.handle(.listed(step: 1, queue: 1, .success([Harness.name(9)])))
-        #expect(asked == [.identify(Node(queue: 0, name: names[0]), step: 2)])
+        let requests = machine.handle(.listed(step: 1, queue: 1, .success([Harness.name(9)])))
+        #expect(requests == [.identify(Node(queue: 0, name: names[0]), step: 2)])
         let actions = machine.handle(.identified(step: 2, .success((Self.czxid, true))))
         #expect(actions.last == .grant(nodes([5, 9]), czxid: Self.czxid))
         #expect(machine.isHeld)
     }
 
-    @Test func ofOneLockTheAnswerTellsTheToken() {
+    @Test func singleQueueTakesTokenFromCreateResponse() {
         var machine = Machine(count: 1, onlyIfAvailable: false)
         _ = machine.handle(.enter(uuid: Self.uuid, isConnected: true))
         _ = machine.handle(.created(.success(.init(names: [Harness.name(5)], czxid: 7))))
@@ -56,7 +57,7 @@ import ZooKeeper
         #expect(actions.last == .grant(nodes([5]), czxid: 7))
     }
 
-    @Test func itIsGrantedAtTheHeadOfTheLastQueueOnly() {
+    @Test func grantRequiresHeadOfEveryQueue() {
         var (machine, actions) = placed(ahead: [0, 1])
         #expect(!actions.contains(where: isGrant))
         for queue in 0..<2 {
@@ -69,14 +70,14 @@ import ZooKeeper
         #expect(actions.last == .grant(nodes([5, 9]), czxid: Self.czxid))
     }
 
-    /// The lease is looked at when all are at the head, and not before.
-    @Test func aLeaseThatIsNotValidIsProvenFirst() {
+    /// The lease is checked only once the contender is at the head of all queues.
+    @Test func invalidLeaseIsVerifiedBeforeGrant() {
         var (machine, _) = placed(ahead: [0])
         _ = machine.handle(.inQueue(0, .watched(Harness.other(1), .success(()))))
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
         _ = machine.handle(.inQueue(1, .watched(Harness.name(9), .success(()))))
-        let asked = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)), leaseIsValid: false)
-        #expect(asked.last == .prove(nodes([5, 9]), step: 3))
+        let requests = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)), leaseIsValid: false)
+        #expect(requests.last == .prove(nodes([5, 9]), step: 3))
         #expect(
             machine.handle(.proved(step: 3, .success(())), leaseIsValid: false).last == .pause(.untilNextProof, step: 4)
         )
@@ -84,18 +85,19 @@ import ZooKeeper
         #expect(machine.handle(.proved(step: 5, .success(()))).last == .grant(nodes([5, 9]), czxid: Self.czxid))
     }
 
-    /// Whoever stood at a queue's head before the connection was lost does not know that its node is still there.
-    @Test func aHeadOfTheLastConnectionIsProvenFirst() {
+    /// A contender that reached the head of a queue before the connection was lost does not know whether its znode
+    /// still exists.
+    @Test func headFromPreviousConnectionIsVerifiedBeforeGrant() {
         var (machine, _) = placed(ahead: [0])
         _ = machine.handle(.suspended)
         _ = machine.handle(.connected)
         _ = machine.handle(.inQueue(0, .watched(Harness.other(1), .success(()))))
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
-        let asked = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)))
-        #expect(asked.last == .prove(nodes([5, 9]), step: 3))
+        let requests = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)))
+        #expect(requests.last == .prove(nodes([5, 9]), step: 3))
     }
 
-    @Test func aMissingParentMeansThatAllAreMade() {
+    @Test func missingParentCausesAllParentsToBeCreated() {
         var machine = entered()
         _ = machine.handle(.created(.failure(RequestFailure(.noNode, failedOperation: 0))))
         _ = machine.handle(.listed(step: 1, queue: 0, .failure(RequestFailure(.noNode))))
@@ -106,8 +108,8 @@ import ZooKeeper
             machine.handle(.parentMade(step: 2, queue: 0, .success(()))) == [.create(uuid: Self.uuid), .list(step: 3)])
     }
 
-    /// The parents were never made: that is no reason to give up making them.
-    @Test func sessionsThatEndWhileParentsAreMadeAreNoError() {
+    /// The parents were never created, so these attempts must not count towards the limit.
+    @Test func sessionExpiryWhileCreatingParentsDoesNotFailAcquire() {
         var machine = entered()
         for _ in 0..<QueueMachine.maximumParentAttempts * 2 {
             _ = machine.handle(.created(.failure(RequestFailure(.noNode, failedOperation: 0))))
@@ -119,7 +121,7 @@ import ZooKeeper
         }
     }
 
-    @Test func whatIsRefusedIsToldWithItsPath() {
+    @Test func unauthorizedCreateReportsFailingQueue() {
         var machine = entered()
         let failure = RequestFailure(.notAuthorized, failedOperation: 1)
         _ = machine.handle(.created(.failure(failure)))
@@ -128,7 +130,7 @@ import ZooKeeper
         #expect(actions == [.depart(.failed(failure, operation: "create"), queue: 1, nil), .end])
     }
 
-    // MARK: The answer is lost
+    // MARK: Lost responses
 
     private func recovering() -> Machine {
         var machine = entered()
@@ -142,7 +144,7 @@ import ZooKeeper
         return machine
     }
 
-    @Test func whatTheTransactionMadeIsFoundAgain() {
+    @Test func recoveryAdoptsNodesOfCommittedTransaction() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1), Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9)])))
@@ -152,15 +154,15 @@ import ZooKeeper
         #expect(machine.heads == [1])
     }
 
-    @Test func nothingFoundMeansAnotherTransactionUnderTheSameName() {
+    @Test func recoveryWithoutNodesRetriesWithSameUUID() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .failure(RequestFailure(.noNode))))
         #expect(actions == [.create(uuid: Self.uuid), .list(step: 3)])
     }
 
-    /// Somebody deleted one of them: no place is kept while another one is taken.
-    @Test func aPartOfThemIsRemovedBeforeAllAreTakenAnew() {
+    /// Another client deleted one of the znodes. The contender must not keep one position while it takes a new one.
+    @Test func incompleteSetOfNodesIsDeletedBeforeReentry() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
@@ -168,7 +170,7 @@ import ZooKeeper
         #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Self.uuid), .list(step: 3)])
     }
 
-    @Test func twoInAQueueAreBothRemoved() {
+    @Test func duplicateNodesAreAllDeleted() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5), Harness.name(6)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9), Harness.name(10)])))
@@ -176,7 +178,7 @@ import ZooKeeper
         #expect(removed.count == 4)
     }
 
-    @Test func whoGaveUpMeanwhileLooksTwice() {
+    @Test func cancellationDuringRecoveryListsTwice() {
         var machine = recovering()
         #expect(machine.handle(.giveUp(.cancelled)) == [])
         _ = machine.handle(.listed(step: 2, queue: 0, .success([])))
@@ -190,9 +192,9 @@ import ZooKeeper
         #expect(machine.handle(.removedAll(.success(()))) == [.depart(.cancelled, queue: nil, nil), .end])
     }
 
-    // MARK: Places that are lost
+    // MARK: Lost positions
 
-    @Test func aPlaceThatIsLostIsGivenUpInAllQueues() {
+    @Test func losingOnePositionLeavesAllQueues() {
         var (machine, _) = placed(ahead: [0, 1])
         for queue in 0..<2 {
             _ = machine.handle(.inQueue(queue, .watched(Harness.name(queue == 0 ? 5 : 9), .success(()))))
@@ -200,7 +202,7 @@ import ZooKeeper
         let actions = machine.handle(.inQueue(1, .changed(Harness.name(9), .deleted)))
         #expect(actions == [.flush(step: 3), .list(step: 3)])
         #expect(machine.queues.isEmpty)
-        // The machines of the queues are gone, and what they asked for is of no use to anybody.
+        // The queue machines have been discarded, so events for them are ignored.
         #expect(machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted))) == [])
         _ = machine.handle(.flushed(step: 3, .success(())))
         _ = machine.handle(.listed(step: 3, queue: 0, .success([Harness.other(1), Harness.name(5)])))
@@ -209,8 +211,8 @@ import ZooKeeper
         #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Self.uuid), .list(step: 4)])
     }
 
-    /// Neither lists nor watches: a placed machine cannot find another place by itself.
-    @Test func theMachineOfOneQueueNeverEnters() {
+    /// A queue machine that is part of a multi-lock cannot re-enter by itself, so it neither lists nor watches.
+    @Test func queueMachineOfMultiLockNeverReenters() {
         var machine = QueueMachine(onlyIfAvailable: false, isPlaced: true)
         let names = [Harness.other(1), Harness.name(5)]
         _ = machine.handle(.placed(Harness.own(5), uuid: Self.uuid, isConnected: true, .success(QueueListing(names))))
@@ -222,20 +224,20 @@ import ZooKeeper
         }
     }
 
-    @Test func theNextSessionTakesAllAnew() {
+    @Test func nextSessionReentersAllQueues() {
         var (machine, _) = placed(ahead: [0])
         #expect(machine.handle(.sessionEnded(.sessionExpired)) == [.awaitSession])
         let uuid = "11111111-2222-3333-4444-555555555555"
         #expect(machine.handle(.enter(uuid: uuid, isConnected: true)) == [.create(uuid: uuid), .list(step: 3)])
     }
 
-    @Test func whoeverLosesOneWhileHoldingLosesAllAndStillRemovesTheRest() {
+    @Test func losingOneNodeLosesLockAndReleaseDeletesTheRest() {
         var (machine, _) = placed()
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
         #expect(machine.handle(.inQueue(0, .changed(Harness.name(5), .deleted))) == [.lose(.nodeDeleted)])
         #expect(machine.handle(.release) == [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
-        let singly = machine.handle(.removedAll(.failure(RequestFailure(.noNode, failedOperation: 0))))
-        #expect(singly == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
+        let individualDeletes = machine.handle(.removedAll(.failure(RequestFailure(.noNode, failedOperation: 0))))
+        #expect(individualDeletes == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
         _ = machine.handle(.removed(nodes([5, 9])[0], .failure(RequestFailure(.noNode))))
         let end = machine.handle(.removed(nodes([5, 9])[1], .success(())))
         #expect(end == [.depart(.released, queue: nil, nil), .end])
@@ -243,7 +245,7 @@ import ZooKeeper
 
     // MARK: Leaving
 
-    @Test func aReleaseThatHasNoAnswerIsMadeAgainOneByOne() {
+    @Test func releaseWithLostResponseRetriesEachNode() {
         var (machine, _) = placed()
         let yields = nodes([5, 9]).map {
             Machine.Action.inQueue($0.queue, .yield(.init(name: $0.name, czxid: Self.czxid)))
@@ -256,14 +258,14 @@ import ZooKeeper
         #expect(machine.handle(.removed(nodes([5, 9])[1], .failure(RequestFailure(.noNode)))) == [.end])
     }
 
-    @Test func oneThatIsTakenMeansThatAllAreGivenUp() {
+    @Test func oneUnavailableLockLeavesAllQueues() {
         let (machine, actions) = placed(ahead: [1], onlyIfAvailable: true)
         #expect(actions.contains(.removeAll(nodes([5, 9]), recording: [], first: [0])))
         #expect(!actions.contains(where: isGrant))
         #expect(machine.departure == .unavailable && machine.culprit == 1)
     }
 
-    @Test func aTimeoutTellsWhichQueueWasWaitedFor() {
+    @Test func timeoutReportsBlockingQueue() {
         var (machine, _) = placed(ahead: [1])
         _ = machine.handle(.giveUp(.timedOut))
         let actions = machine.handle(.removedAll(.success(())))
@@ -273,7 +275,7 @@ import ZooKeeper
 
     // MARK: Stripes
 
-    @Test func stripesThatAreLaidOutOtherwiseAreRefused() {
+    @Test func mismatchedStripeLayoutIsRejected() {
         let layout = StripeLayout(count: 64)
         for found in [StripeLayout(count: 32), StripeLayout(count: 64, hash: "crc-32"), nil] {
             var machine = Machine(count: 1, onlyIfAvailable: false, layout: layout)

@@ -11,8 +11,8 @@ import ZooKeeperTestKit
         return "_c_\(identifier)-lock-" + (number < 0 ? "-" : "") + zeros + digits
     }
 
-    /// Wherever on the circle they stand, whoever is ahead by number, and in the case of two with the same number by name, is ahead.
-    @Test func whoeverPrecedesIsAhead() throws {
+    /// Contenders are ordered by sequence number and then by name, anywhere in the wrapping range of sequence numbers.
+    @Test func aheadReturnsPrecedingContendersInOrder() throws {
         var generator = SeededGenerator(seed: 7)
         let places: [Int32] = [.min, .max, 0, -1, 1 << 30, -(1 << 30)]
         for _ in 0..<2000 {
@@ -32,30 +32,31 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoIsNotThereIsNowhere() throws {
+    @Test func aheadIsNilForUnlistedContender() throws {
         let own = try #require(ContenderName(Self.name(5)))
         #expect(QueueListing([]).ahead(of: own) == nil)
         #expect(QueueListing([Self.name(4), Self.name(6)]).ahead(of: own) == nil)
         #expect(QueueListing([Self.name(5, "e"), Self.name(5, "0")]).ahead(of: own) == nil)
     }
 
-    /// In a short queue, and in a long one that thousands search for their own nodes, as they do after a lost connection. If each of them read all names,
-    /// that would take minutes.
+    /// Covers a short queue, and a long one in which thousands of contenders search for their znodes, as they do after
+    /// a connection loss. If each one scanned all names, the test would take minutes.
     @Test(.timeLimit(.minutes(1)), arguments: [3, 20_000])
-    func everybodyFindsTheirOwnNodes(count: Int) throws {
+    func lookupByUUIDFindsEachContendersNodes(count: Int) throws {
         func uuid(_ index: Int) -> String { "00000000-1111-2222-3333-" + String(100_000_000_000 + index) }
         func name(_ number: Int, _ index: Int) -> String {
             ContenderName.prefix(uuid: uuid(index)) + String(String(10_000_000_000 + number).dropFirst())
         }
-        // The last contender has a second node, at the head of the queue.
+        // The last contender has a duplicate znode at the head of the queue.
         let queue = QueueListing([name(0, count)] + (1...count).map { name($0, $0) })
         for index in 1..<count { #expect(queue.contenders(of: uuid(index)).map(\.string) == [name(index, index)]) }
         #expect(queue.contenders(of: uuid(count)).map(\.string) == [name(0, count), name(count, count)])
         #expect(queue.contenders(of: uuid(0)).isEmpty)
     }
 
-    /// After a reconnect everybody who waits for permits looks where they stand. If each of them counted all who are ahead, that would take minutes, too.
-    @Test(.timeLimit(.minutes(1))) func thousandsSeeWhetherTheyAreGrantedPermits() throws {
+    /// After a reconnect, every waiter of a semaphore evaluates its position. If each one counted all contenders ahead,
+    /// the test would take minutes.
+    @Test(.timeLimit(.minutes(1))) func grantConditionScalesToLongSemaphoreQueue() throws {
         let names = (1...20_000).map {
             "_c_00000000-1111-2222-3333-444455556666-permits-1-" + String(10_000_000_000 + $0).dropFirst()
         }

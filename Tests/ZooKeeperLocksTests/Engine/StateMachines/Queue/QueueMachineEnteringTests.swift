@@ -12,20 +12,20 @@ import ZooKeeper
         #expect(granted.contains(.grant(Harness.own(0))))
     }
 
-    @Test func whatIsAskedWithoutAConnectionWaitsForOne() {
-        // In the session, in order: the machine does not have to know, and cannot miss the news.
+    @Test func requestsAreIssuedWhileDisconnected() {
+        // The session queues the requests in order, so the machine does not depend on the `connected` event.
         var harness = Harness()
         #expect(harness.enter(isConnected: false) == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 1)])
         #expect(harness.send(.connected) == [])
     }
 
-    @Test func theNewsOfTheConnectionMayComeFirst() {
+    @Test func connectedEventMayPrecedeEnter() {
         var harness = Harness()
         harness.send(.connected)
         #expect(!harness.enter(isConnected: false).isEmpty)
     }
 
-    @Test func aClosedClientEndsTheWaitForTheNextSession() {
+    @Test func closingClientBetweenSessionsFailsAcquire() {
         var harness = Harness.waiting()
         harness.send(.sessionEnded(.sessionExpired))
         harness.send(.sessionEnded(.closed))
@@ -33,9 +33,9 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    /// A session is marked as ended before its observers are told: what is asked in between is refused at once.
+    /// A session is marked as ended before its observers are notified. Requests sent in between fail immediately.
     @Test(arguments: [ZooKeeperError.Code.sessionExpired, .closed])
-    func anAnswerThatTellsOfTheEndIsNoReasonToFail(code: ZooKeeperError.Code) {
+    func sessionEndedResponseDoesNotFailAcquire(code: ZooKeeperError.Code) {
         var entering = Harness()
         entering.enter()
         entering.create(.failure(RequestFailure(code, wasNeverSent: true)))
@@ -57,13 +57,13 @@ import ZooKeeper
         let actions = harness.list(.success([Harness.other(9), Harness.other(3), Harness.name(7), Harness.other(5)]))
         #expect(actions.contains(.watch(Harness.other(5))))
         guard case .tellPosition(_, let view) = actions.first else {
-            return #expect(Bool(false), "no position: \(actions)")
+            return #expect(Bool(false), "expected a position notification, but got \(actions)")
         }
         #expect(view.ahead == 2)
         #expect(view.head.string == Harness.other(3))
     }
 
-    @Test func passesOverChildrenThatAreNoContenders() {
+    @Test func ignoresChildrenThatAreNotContenders() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(7)))
@@ -71,7 +71,7 @@ import ZooKeeper
         #expect(harness.isGranted)
     }
 
-    @Test func parentIsMadeOnlyWhenItIsMissing() {
+    @Test func parentIsCreatedOnlyWhenMissing() {
         var harness = Harness()
         harness.enter()
         harness.create(.failure(RequestFailure(.noNode)))
@@ -81,7 +81,7 @@ import ZooKeeper
                 == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 3)])
     }
 
-    @Test func aParentThatVanishesAgainAndAgainIsAnErrorAtLast() {
+    @Test func repeatedlyDeletedParentEventuallyFailsAcquire() {
         var harness = Harness()
         harness.enter()
         for _ in 0...QueueMachine.maximumParentAttempts {
@@ -94,8 +94,8 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    /// The parent was never made: that is no reason to give up making it.
-    @Test func sessionsThatEndWhileTheParentIsMadeAreNoError() {
+    /// The parent was never created, so these attempts must not count towards the limit.
+    @Test func sessionExpiryWhileCreatingParentDoesNotFailAcquire() {
         var harness = Harness()
         for _ in 0..<QueueMachine.maximumParentAttempts * 2 {
             harness.enter()
@@ -109,7 +109,7 @@ import ZooKeeper
     @Test(arguments: [
         Result<[String], RequestFailure>.success([Harness.other(1)]), .failure(RequestFailure(.noNode)),
     ])
-    func ownNodeRemovedMeansEnterAgain(listed: Result<[String], RequestFailure>) {
+    func deletedOwnNodeCausesReentry(listed: Result<[String], RequestFailure>) {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -117,7 +117,7 @@ import ZooKeeper
         #expect(!harness.isGranted)
     }
 
-    @Test func listUnknownKeepsThePlace() {
+    @Test func connectionLossDuringListingKeepsPosition() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -128,7 +128,7 @@ import ZooKeeper
         #expect(harness.isGranted)
     }
 
-    @Test func listThrottledIsAskedAgainAfterAPause() {
+    @Test func throttledListingIsRetriedAfterBackOff() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -136,7 +136,7 @@ import ZooKeeper
         #expect(harness.send(.paused(step: 2)) == [.list(step: 3)])
     }
 
-    @Test func listForbiddenRemovesTheOwnNodeAndFails() {
+    @Test func unauthorizedListingDeletesOwnNodeAndFails() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -146,7 +146,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func createNotExecutedIsTriedAgainWithoutRecovery() {
+    @Test func throttledCreateIsRetriedWithoutRecovery() {
         var harness = Harness()
         harness.enter()
         harness.create(.failure(RequestFailure(.throttled)))
@@ -155,7 +155,7 @@ import ZooKeeper
         #expect(harness.send(.paused(step: 2)).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
     }
 
-    @Test func createForbiddenFails() {
+    @Test func unauthorizedCreateFailsAcquire() {
         var harness = Harness()
         harness.enter()
         harness.create(.failure(RequestFailure(.notAuthorized)))
@@ -164,7 +164,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func usedUpNumbersAreALoudError() {
+    @Test func exhaustedSequenceNumbersFailAcquire() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(.max)))
@@ -187,7 +187,7 @@ import ZooKeeper
         #expect(harness.departures.isEmpty)
     }
 
-    @Test func aClosedClientEndsTheWait() {
+    @Test func closingClientFailsWaiter() {
         var harness = Harness.waiting()
         harness.send(.sessionEnded(.closed))
         #expect(harness.departures == [.failed(RequestFailure(.closed), operation: "acquire")])

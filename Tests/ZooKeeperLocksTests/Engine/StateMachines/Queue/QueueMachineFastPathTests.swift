@@ -3,8 +3,8 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// An entry into a queue where nobody else is expected.
-@Suite struct QueueMachineVacancyTests {
+/// Tests the fast path for entering a queue that is expected to be empty.
+@Suite struct QueueMachineFastPathTests {
     private let own = Harness.own(5)
     private let create = QueueMachine.Action.create(prefix: ContenderName.prefix(uuid: Harness.uuid))
 
@@ -15,7 +15,7 @@ import ZooKeeper
         return harness
     }
 
-    @Test func whoIsFirstNeedsNoListing() {
+    @Test func firstContenderIsGrantedWithoutListing() {
         var harness = entered()
         let actions = harness.send(.created(.success(own), isFirst: true))
         #expect(actions.contains(.grant(own)))
@@ -25,7 +25,7 @@ import ZooKeeper
         #expect(harness.machine.firstNode?.string == own.name)
     }
 
-    @Test func whoMayNotBeFirstListsAfterAll() {
+    @Test func contenderNotKnownToBeFirstListsQueue() {
         var harness = entered()
         let actions = harness.send(.created(.success(own)))
         #expect(actions == [.list(step: 1)])
@@ -38,7 +38,7 @@ import ZooKeeper
         #expect(harness.machine.firstNode == nil)
     }
 
-    @Test func aMissingParentIsMadeAndTheQueueListed() {
+    @Test func missingParentIsCreatedAndQueueIsListed() {
         var harness = entered()
         let missing = harness.send(.created(.failure(RequestFailure(.noNode))))
         #expect(missing == [.makeParents(step: 2)])
@@ -46,14 +46,14 @@ import ZooKeeper
         #expect(again == [create, .list(step: 3)])
     }
 
-    @Test func aLostAnswerIsLookedFor() {
+    @Test func lostCreateResponseStartsRecovery() {
         var harness = entered()
         let actions = harness.send(.created(.failure(Harness.unknown)))
         #expect(actions == [.flush(step: 2), .list(step: 2)])
     }
 
-    /// Nobody waits for a listing of a queue that is left anyway.
-    @Test(arguments: [true, false]) func whoGaveUpMeanwhileLeavesAtOnce(isFirst: Bool) {
+    /// A contender that is leaving anyway does not wait for a listing.
+    @Test(arguments: [true, false]) func cancelledContenderLeavesWithoutListing(isFirst: Bool) {
         var harness = entered()
         let givenUp = harness.send(.giveUp(.cancelled))
         #expect(givenUp == [])
@@ -63,8 +63,8 @@ import ZooKeeper
         #expect(ended == [.depart(.cancelled, nil), .end])
     }
 
-    /// It is told who was ahead: the listing goes out along with the removal.
-    @Test func whoRanOutOfTimeIsToldWhoWasAhead() {
+    /// The listing is sent together with the delete request.
+    @Test func timedOutContenderReportsPosition() {
         var harness = entered()
         harness.send(.giveUp(.timedOut))
         let actions = harness.send(.created(.success(own)))
@@ -74,16 +74,16 @@ import ZooKeeper
         #expect(ended == [.depart(.timedOut, .init(count: 1, head: Harness.other(4))), .end])
     }
 
-    /// What is known of the queue in one session says nothing in the next one.
-    @Test func onlyTheFirstEntryDoesWithout() {
+    /// What was known about the queue in one session does not apply to the next.
+    @Test func fastPathIsNotUsedInNextSession() {
         var harness = entered()
         harness.send(.sessionEnded(.sessionExpired))
         let actions = harness.send(.enter(uuid: "11111111-2222-3333-4444-555555555555", isConnected: true))
         #expect(actions.count == 2 && actions.last == .list(step: 2))
     }
 
-    /// The own node was deleted by somebody while it was waited for.
-    @Test func whoEntersAgainLists() {
+    /// Another client deleted the contender's znode before the listing arrived.
+    @Test func reentryListsQueue() {
         var harness = entered()
         harness.send(.created(.success(own)))
         let actions = harness.send(.listed(step: 1, .success([Harness.other(4)])))

@@ -3,7 +3,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Plays the events of one contender and keeps what the machine asked for.
+/// Feeds events to one contender's machine and records the resulting actions.
 struct Harness {
     typealias Machine = QueueMachine
 
@@ -11,8 +11,8 @@ struct Harness {
     var actions: [QueueMachine.Action] = []
     static let uuid = "7f3c0a52-1111-2222-3333-444455556666"
 
-    init(onlyIfAvailable: Bool = false, rules: QueueRules = .sound) {
-        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, rules: rules)
+    init(onlyIfAvailable: Bool = false, injectedBugs: QueueRules = .sound) {
+        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, rules: injectedBugs)
     }
 
     static func name(_ sequence: Int32, uuid: String = uuid) -> String {
@@ -31,7 +31,7 @@ struct Harness {
     static let unknown = RequestFailure(.connectionLost, outcomeIsUnknown: true)
     static let notSent = RequestFailure(.connectionLost)
 
-    /// Handles the event; returns what the machine asked for because of it.
+    /// Sends the event to the machine and returns the actions that it produces.
     @discardableResult
     mutating func send(_ event: QueueMachine.Event, leaseIsValid: Bool = true) -> [QueueMachine.Action] {
         let new = machine.handle(event, leaseIsValid: leaseIsValid)
@@ -44,7 +44,7 @@ struct Harness {
         send(.enter(uuid: Self.uuid, isConnected: isConnected))
     }
 
-    /// The answer to the latest listing, or to whatever the latest question was.
+    /// Sends a listing as the response to the machine's current step.
     @discardableResult
     mutating func list(_ result: Result<[String], RequestFailure>) -> [QueueMachine.Action] {
         send(.listed(step: machine.step, result.map(QueueListing.init)))
@@ -55,7 +55,7 @@ struct Harness {
         send(.created(result))
     }
 
-    /// Stands in the queue behind `other(1)`, armed.
+    /// Returns a contender that waits behind `other(1)` and has both watches set.
     static func waiting() -> Harness {
         var harness = Harness()
         harness.enter()
@@ -66,7 +66,7 @@ struct Harness {
         return harness
     }
 
-    /// Stands behind `other(1)` and `other(2)`, everything watched.
+    /// Returns a contender that waits behind `other(1)` and `other(2)` and has all watches set.
     static func third() -> Harness {
         var harness = Harness()
         harness.enter()
@@ -87,6 +87,6 @@ struct Harness {
     var isGranted: Bool { actions.contains { if case .grant = $0 { true } else { false } } }
     var isEnded: Bool { actions.last == .end && machine.isEnded }
     var departures: [QueueMachine.Departure] {
-        actions.compactMap { if case .depart(let departure, _) = $0 { departure } else { nil } }
+        actions.compactMap { if case .depart(let reason, _) = $0 { reason } else { nil } }
     }
 }

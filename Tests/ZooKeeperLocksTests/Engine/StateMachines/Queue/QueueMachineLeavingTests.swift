@@ -4,7 +4,7 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite struct QueueMachineLeavingTests {
-    @Test func releaseDeletesExactlyTheOwnNode() {
+    @Test func releaseDeletesOnlyOwnNode() {
         var harness = Harness.held()
         #expect(harness.send(.release) == [.yield(Harness.own(5)), .delete(Harness.name(5), recording: false)])
         #expect(
@@ -13,7 +13,7 @@ import ZooKeeper
             ])
     }
 
-    @Test func whoeverHadToWaitLeavesWordInAParentOfOurs() {
+    @Test func holderThatWaitedRecordsLastHeadUnlessParentIsForeign() {
         for (data, recording) in [(ParentData.ours(lastHead: nil), true), (.foreign, false)] {
             var harness = Harness.waiting()
             harness.send(.looked(step: 1, .success(data)))
@@ -22,7 +22,7 @@ import ZooKeeper
         }
     }
 
-    @Test func whereNoWordMayBeLeftTheNodeGoesAllTheSame() {
+    @Test func nodeIsDeletedEvenIfRecordingLastHeadIsDenied() {
         var harness = Harness.waiting()
         harness.send(.looked(step: 1, .success(.ours(lastHead: nil))))
         harness.send(.changed(Harness.other(1), .deleted))
@@ -41,7 +41,7 @@ import ZooKeeper
         #expect(harness.send(.release) == [])
     }
 
-    @Test func anUnknownOutcomeOfTheReleaseIsFinishedAfterTheReconnect() {
+    @Test func releaseWithUnknownOutcomeIsRetriedAfterReconnect() {
         var harness = Harness.held()
         harness.send(.release)
         #expect(harness.send(.suspended) == [.depart(.released, harness.machine.lastLook)])
@@ -50,14 +50,14 @@ import ZooKeeper
                 .pause(.backOff(attempt: 1), step: 1)
             ])
         #expect(harness.send(.connected) == [.delete(Harness.name(5), recording: false)])
-        // It was deleted the first time already.
+        // The first request had already deleted the znode.
         #expect(harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.noNode)))) == [.end])
     }
 
-    @Test func aReleaseWithoutConnectionIsMadeUpFor() {
+    @Test func releaseWhileDisconnectedQueuesDeleteAndResumesCaller() {
         var harness = Harness.held()
         harness.send(.suspended)
-        // The request waits for the connection; whoever releases does not.
+        // The delete request waits for a connection, but the caller is resumed immediately.
         #expect(
             harness.send(.release) == [
                 .yield(Harness.own(5)), .delete(Harness.name(5), recording: false),
@@ -65,7 +65,7 @@ import ZooKeeper
             ])
     }
 
-    @Test func aReleaseThatIsNotAllowedIsReported() {
+    @Test func unauthorizedDeleteReportsOrphanedNode() {
         var harness = Harness.held()
         harness.send(.release)
         let actions = harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.notAuthorized))))
@@ -83,7 +83,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func whoLostTheLockDoesNotEnterAgainInTheNextSession() {
+    @Test func holderThatLostLockDoesNotReenterInNextSession() {
         var harness = Harness()
         harness.enter()
         harness.send(.suspended)
@@ -93,7 +93,8 @@ import ZooKeeper
         harness.send(.flushed(step: harness.machine.step, .success(())))
         harness.list(.success([]))
         harness.create(.success(Harness.own(5)))
-        // The answer to the first create was lost, and it made a node after all: that is still being removed.
+        // The first create request succeeded although its response was lost, so a duplicate znode is still being
+        // deleted.
         harness.list(.success([Harness.name(5), Harness.name(6)]))
         harness.send(.watched(Harness.name(5), .success(())))
         #expect(harness.isGranted)
@@ -103,7 +104,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func aTimeoutTellsHowManyAreAheadNow() {
+    @Test func timeoutReportsCurrentPosition() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -115,8 +116,8 @@ import ZooKeeper
         #expect(ahead?.count == 1)
     }
 
-    /// Others may have given up just before: the list that was asked for then may come too late.
-    @Test func aTimeoutWhileTheQueueIsBeingListedTellsHowManyAreAheadNow() {
+    /// Other waiters may have just left, and the listing that their exit triggered may arrive too late.
+    @Test func timeoutDuringListingReportsCurrentPosition() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -129,7 +130,7 @@ import ZooKeeper
         #expect(actions.first == .depart(.timedOut, QueueView.Ahead(count: 1, head: Harness.other(2))))
     }
 
-    @Test func givingUpBeforeTheCreateIsAnsweredWaitsForTheAnswer() {
+    @Test func cancellationDuringCreateWaitsForResponse() {
         var harness = Harness()
         harness.enter()
         #expect(harness.send(.giveUp(.cancelled)) == [])
@@ -140,7 +141,7 @@ import ZooKeeper
         #expect(harness.departures == [.cancelled])
     }
 
-    @Test func whoeverGivesUpIsNotHeldUpByALostConnection() {
+    @Test func cancelledCallerIsResumedOnConnectionLoss() {
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
         #expect(harness.send(.suspended).contains(.depart(.cancelled, harness.machine.lastLook)))
@@ -149,7 +150,7 @@ import ZooKeeper
         #expect(harness.departures == [.cancelled])
     }
 
-    @Test func patienceEndsTheWaitForTheCleanUpButNotTheCleanUp() {
+    @Test func cleanupTimeoutResumesCallerWhileCleanupContinues() {
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
         harness.send(.patienceEnded)
@@ -160,19 +161,19 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func patienceEndsOnlyTheWaitOfThoseWhoGaveUp() {
+    @Test func cleanupTimeoutIsIgnoredWhileHolding() {
         var harness = Harness.held()
         #expect(harness.send(.patienceEnded) == [])
     }
 
-    @Test func givingUpBeforeThereIsASessionEndsAtOnce() {
+    @Test func cancellationBeforeSessionEndsImmediately() {
         var harness = Harness()
         harness.send(.giveUp(.cancelled))
         #expect(harness.departures == [.cancelled])
         #expect(harness.enter() == [.end])
     }
 
-    @Test func aGrantWins() {
+    @Test func timeoutAfterGrantIsIgnored() {
         var harness = Harness.held()
         #expect(harness.send(.giveUp(.timedOut)) == [])
         #expect(harness.departures.isEmpty)
@@ -190,7 +191,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func expiryFinishesACleanUp() {
+    @Test func sessionExpiryCompletesCleanup() {
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
         harness.send(.sessionEnded(.sessionExpired))

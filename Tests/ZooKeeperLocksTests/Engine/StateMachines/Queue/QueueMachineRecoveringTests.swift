@@ -3,9 +3,9 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The answer to the create is lost.
+/// Tests recovery after the response to the create request is lost.
 @Suite struct QueueMachineRecoveringTests {
-    /// The create was sent, the connection broke, and there is a new one.
+    /// Returns a contender that sent its create request, lost the connection and has reconnected.
     private func recovering() -> Harness {
         var harness = Harness()
         harness.enter()
@@ -20,7 +20,7 @@ import ZooKeeper
         .success((czxid, isOurs))
     }
 
-    @Test func theNodeThatWasMadeIsAdopted() {
+    @Test func createdNodeIsAdopted() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         #expect(harness.list(.success([Harness.name(5)])) == [.readNode(Harness.name(5), step: 3)])
@@ -28,14 +28,14 @@ import ZooKeeper
         #expect(actions.contains(.grant(QueueMachine.Own(name: Harness.name(5), czxid: 77))))
     }
 
-    @Test func noNodeMeansCreateAgainUnderTheSameName() {
+    @Test func missingNodeIsCreatedAgainWithSameUUID() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         #expect(
             harness.list(.success([Harness.other(1)])) == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 3)])
     }
 
-    @Test func aListingWithoutTheFlushProvesNothing() {
+    @Test func recoveryIsRetriedIfFlushFails() {
         var harness = recovering()
         harness.list(.success([Harness.other(1)]))
         #expect(
@@ -43,7 +43,7 @@ import ZooKeeper
         #expect(harness.send(.paused(step: 3)) == [.flush(step: 4), .list(step: 4)])
     }
 
-    @Test func anErrorOfTheFlushIsAnAnswerToo() {
+    @Test func permanentErrorCompletesFlush() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .failure(RequestFailure(.noNode))))
         #expect(harness.list(.failure(RequestFailure(.noNode))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
@@ -58,23 +58,23 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func ofTwoNodesTheEarlierIsKept() {
+    @Test func earlierDuplicateIsAdopted() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         harness.list(.success([]))
-        // The first create was executed after all, before the second.
+        // The first create request was executed after all, before the second one.
         harness.create(.success(Harness.own(6)))
         let actions = harness.list(.success([Harness.name(5), Harness.name(6)]))
         #expect(actions == [.delete(Harness.name(6), recording: false), .readNode(Harness.name(5), step: 4)])
         let granted = harness.send(.nodeRead(step: 4, node(1005)))
         #expect(granted.contains(.grant(Harness.own(5))))
-        // Asked for once more, and not to be taken for the removal of one that nobody is ahead of.
+        // The duplicate's deletion is requested again. It must not be mistaken for the deletion of the first znode.
         #expect(granted.contains(.delete(Harness.name(6), recording: false)))
         #expect(harness.machine.firstNode?.string == Harness.name(5))
         #expect(harness.send(.deleted(name: Harness.name(6), .success(()))) == [])
     }
 
-    @Test func ofTwoNodesTheLaterIsRemoved() {
+    @Test func laterDuplicateIsDeleted() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         harness.list(.success([]))
@@ -84,7 +84,7 @@ import ZooKeeper
         #expect(actions.contains(.grant(Harness.own(5))))
     }
 
-    @Test func givingUpMeanwhileRemovesWhatIsFound() {
+    @Test func cancellationDuringRecoveryDeletesFoundNode() {
         var harness = recovering()
         harness.send(.giveUp(.cancelled))
         harness.send(.flushed(step: 2, .success(())))
@@ -94,12 +94,12 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func givingUpMeanwhileLooksTwiceWhenNothingIsFound() {
+    @Test func cancellationDuringRecoveryListsTwiceIfNoNodeIsFound() {
         var harness = recovering()
         harness.send(.giveUp(.cancelled))
         harness.send(.flushed(step: 2, .success(())))
         #expect(harness.list(.success([])) == [.pause(.untilStragglersAreGone, step: 3)])
-        // A reconnect meanwhile does not make it any shorter.
+        // Reconnecting does not shorten the pause.
         harness.send(.suspended)
         #expect(harness.send(.connected) == [])
         #expect(harness.send(.paused(step: 3)) == [.flush(step: 4), .list(step: 4)])
@@ -108,7 +108,7 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func givingUpWhileTheAdoptedNodeIsReadRemovesIt() {
+    @Test func timeoutDuringAdoptionDeletesNode() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         harness.list(.success([Harness.name(5)]))

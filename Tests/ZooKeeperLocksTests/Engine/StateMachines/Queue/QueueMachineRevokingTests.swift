@@ -6,7 +6,7 @@ import ZooKeeper
 @Suite struct QueueMachineRevokingTests {
     private let request = RevocationRequest(host: "ops", pid: 1, reason: "please")
 
-    @Test func aHolderThatIsAskedTellsAndWatchesOn() {
+    @Test func holderIsNotifiedOfRevocationAndKeepsWatching() {
         var harness = Harness.held()
         harness.send(.watched(Harness.name(5), .success(())))
         #expect(
@@ -15,7 +15,7 @@ import ZooKeeper
         #expect(harness.send(.watched(Harness.name(5), .success(()))) == [])
     }
 
-    @Test func theSameRequestReadAgainIsToldOnce() {
+    @Test func sameRevocationRequestIsReportedOnce() {
         var harness = Harness.held()
         harness.send(.revocationRequested(Harness.name(5), request))
         harness.send(.suspended)
@@ -25,7 +25,7 @@ import ZooKeeper
         #expect(harness.send(.revocationRequested(Harness.name(5), other)) == [.tellRevocation(other)])
     }
 
-    @Test func aWaiterIsToldWhenItHolds() {
+    @Test func waiterIsNotifiedOfRevocationAfterGrant() {
         var harness = Harness.waiting()
         #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [])
         let actions = harness.send(.changed(Harness.other(1), .deleted))
@@ -33,7 +33,7 @@ import ZooKeeper
         #expect(actions.dropFirst().first == .tellRevocation(request))
     }
 
-    @Test func aRequestToANodeThatIsGoneIsNotForTheNextOne() {
+    @Test func revocationOfDeletedNodeDoesNotApplyToNewNode() {
         var harness = Harness.waiting()
         harness.send(.revocationRequested(Harness.name(5), request))
         harness.send(.changed(Harness.name(5), .deleted))
@@ -43,7 +43,7 @@ import ZooKeeper
         #expect(!harness.actions.contains(.tellRevocation(request)))
     }
 
-    @Test func whoHasLostTheLockIsNotAsked() {
+    @Test func revocationIsIgnoredAfterLockIsLost() {
         var harness = Harness.held()
         harness.send(.leaseEnded(.leaseExpired))
         #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [])

@@ -3,16 +3,17 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Several that hold together, event by event.
+/// Tests semaphores and read-write locks, in which several contenders hold the lock at the same time.
 @Suite struct QueueMachineSharingTests {
-    private let gone = RequestFailure(.noNode)
+    private let noNode = RequestFailure(.noNode)
 
     private func name(_ number: Int, _ claim: Claim, isOwn: Bool = false) -> String {
         let uuid = isOwn ? Harness.uuid : "00000000-0000-0000-0000-000000000000"
         return ContenderName.prefix(uuid: uuid, claim: claim) + "000000000\(number)"
     }
 
-    /// Number 5, behind those; the parent has been read.
+    /// Returns a contender with sequence number 5 that has entered behind `names`. For a semaphore, it has also read
+    /// the parent.
     private func entered(_ policy: QueuePolicy, behind names: [String], followedBy: [String] = []) -> Harness {
         var harness = Harness()
         harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
@@ -32,7 +33,7 @@ import ZooKeeper
     private let single = Claim.permits(1)
     private let policy = QueuePolicy.permits(1, of: 2)
 
-    @Test func thePermitsAreComparedOnEntry() {
+    @Test func permitCountMismatchFailsAcquire() {
         var harness = Harness()
         harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
         #expect(
@@ -48,7 +49,7 @@ import ZooKeeper
         #expect(!harness.isGranted)
     }
 
-    @Test func theFrontWatchesAllWhoComeAndGo() {
+    @Test func firstWaiterSetsChildWatch() {
         let holders = [name(1, single), name(2, single)]
         var harness = entered(policy, behind: holders)
         #expect(harness.actions.last == .listAndWatch(step: 2))
@@ -56,33 +57,33 @@ import ZooKeeper
         #expect(
             harness.list(.success(holders + [own])).contains { if case .listAndWatch = $0 { true } else { false } }
                 == false)
-        // Anything may have happened: a list tells, and sets no watch that would be left behind.
+        // The event does not say what changed, so the queue is listed, without a watch that could be left behind.
         #expect(harness.send(.changed(QueueMachine.allChildren, .childrenChanged)) == [.list(step: 3)])
         harness.list(.success([holders[0], own]))
         #expect(harness.isGranted)
     }
 
-    @Test func whoeverIsBehindTheFrontWatchesTheOneAhead() {
+    @Test func laterWaiterWatchesItsPredecessor() {
         let ahead = [name(1, single), name(2, single), name(3, single)]
         let own = name(5, single, isOwn: true)
         var harness = entered(policy, behind: ahead)
         #expect(harness.actions.last == .watch(ahead[2]))
-        // What happened before the watch was set has no event.
+        // No event reports changes from before the watch was set.
         #expect(harness.send(.watched(ahead[2], .success(()))) == [.list(step: 2)])
         harness.list(.success(ahead + [own]))
-        // Poked: that one has its permit.
+        // The predecessor touches its znode because it has been granted its permit.
         #expect(harness.send(.changed(ahead[2], .dataChanged)) == [.list(step: 3)])
         let actions = harness.list(.success([ahead[1], ahead[2], own]))
         #expect(actions.last == .listAndWatch(step: 4))
     }
 
-    @Test func whoeverIsGrantedPokesWhereSomebodyIsBehind() {
+    @Test func grantTouchesNodeOnlyIfThereAreFollowers() {
         let own = name(5, single, isOwn: true)
         #expect(!entered(policy, behind: []).actions.contains(.poke(own)))
         var harness = entered(policy, behind: [], followedBy: [name(6, single)])
         #expect(harness.isGranted)
         #expect(harness.actions.last == .poke(own))
-        // Until it is acknowledged.
+        // The touch is retried until it is acknowledged.
         let pause = harness.send(.poked(own, .failure(Harness.unknown)))
         #expect(pause == [.pause(.backOff(attempt: 1), step: 1)])
         harness.send(.suspended)
@@ -90,17 +91,17 @@ import ZooKeeper
         #expect(harness.send(.poked(own, .success(()))) == [.watch(own)])
     }
 
-    @Test func aNodeThatMayNotBePokedIsReported() {
+    @Test func unauthorizedTouchIsReported() {
         let own = name(5, single, isOwn: true)
         var harness = entered(policy, behind: [], followedBy: [name(6, single)])
-        let refusal = RequestFailure(.notAuthorized)
+        let denied = RequestFailure(.notAuthorized)
         #expect(
-            harness.send(.poked(own, .failure(refusal))) == [.cannotPoke(own, refusal), .watch(own)])
+            harness.send(.poked(own, .failure(denied))) == [.cannotPoke(own, denied), .watch(own)])
     }
 
     // MARK: Readers
 
-    @Test func aReaderIsGrantedWhenTheOnlyWriterGoes() {
+    @Test func readerIsGrantedWhenOnlyWriterLeaves() {
         let writer = name(1, .write)
         var harness = entered(.read, behind: [writer, name(2, .read)])
         harness.send(.watched(writer, .success(())))
@@ -108,19 +109,19 @@ import ZooKeeper
         #expect(harness.send(.changed(writer, .deleted)).contains { if case .grant = $0 { true } else { false } })
     }
 
-    @Test func aWriterListsWhenAWriterGoes() {
+    @Test func writerListsQueueWhenPrecedingWriterIsDeleted() {
         let writer = name(1, .write)
         var harness = entered(.write, behind: [writer])
         harness.send(.watched(writer, .success(())))
         harness.send(.watched(name(5, .write, isOwn: true), .success(())))
         #expect(harness.send(.changed(writer, .deleted)) == [.list(step: 2)])
-        // It is a reader by now.
+        // The writer has downgraded to a reader.
         let actions = harness.list(.success([name(1, .read), name(5, .write, isOwn: true)]))
         #expect(!harness.isGranted)
         #expect(actions.contains(.watch(name(1, .read))))
     }
 
-    @Test func aReaderThatLeavesSaysNothingOfThoseAhead() {
+    @Test func readerReleaseNeitherYieldsNorRecordsLastHead() {
         var harness = entered(.read, behind: [name(1, .read)])
         #expect(harness.isGranted)
         #expect(harness.send(.release) == [.delete(name(5, .read, isOwn: true), recording: false)])
@@ -131,11 +132,11 @@ import ZooKeeper
     private var writer: String { name(5, .write, isOwn: true) }
     private var reader: String { name(5, .read, isOwn: true) }
 
-    @Test func aWriterBecomesAReader() {
+    @Test func downgradeReplacesWriterNodeWithReaderNode() {
         var harness = entered(.write, behind: [])
         harness.send(.watched(writer, .success(())))
         #expect(harness.send(.downgrade) == [.replace(writer, with: reader)])
-        // That its node goes is no loss.
+        // The deletion of the writer's znode does not lose the lock.
         #expect(harness.send(.changed(writer, .deleted)) == [])
         #expect(harness.send(.nodeGone(writer)) == [])
         let own = QueueMachine.Own(name: reader, czxid: 1005)
@@ -144,52 +145,53 @@ import ZooKeeper
                 .tellDowngrade(.success(own)), .watch(reader),
             ])
         #expect(harness.machine.provenNode == .init(own: own, isHeld: true))
-        // A proof of before the answer.
+        // This result comes from a heartbeat that was sent before the downgrade's response arrived.
         #expect(harness.send(.nodeGone(writer)) == [])
         #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .end])
     }
 
-    @Test func aLostAnswerToADowngradeIsAskedForAgain() {
+    @Test func downgradeIsRetriedAfterLostResponse() {
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         harness.send(.suspended)
         harness.send(.replaced(reader, .failure(Harness.unknown)))
         let actions = harness.send(.connected)
         #expect(actions.contains(.replace(writer, with: reader)))
-        // It was executed.
+        // The first attempt had succeeded.
         harness.send(.replaced(reader, .failure(RequestFailure(.nodeExists))))
         #expect(harness.actions.contains(.tellDowngrade(.success(.init(name: reader, czxid: 1005)))))
     }
 
-    /// The session stops proving a node that it has found missing, and reports the end of its lease only for those that
-    /// it proves.
-    @Test func theReaderIsProvenOnceAProofHasMissedTheWriter() {
+    /// The session stops checking a znode once it finds it missing, and it reports the end of its lease only for the
+    /// znodes that it checks.
+    @Test func heartbeatChecksReaderNodeOnceWriterNodeIsMissing() {
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         harness.send(.replaced(reader, .failure(Harness.unknown)))
         #expect(harness.send(.nodeGone(writer)) == [])
         #expect(harness.machine.provenNode == .init(own: .init(name: reader, czxid: 1005), isHeld: true))
-        // Neither node exists, so somebody else has deleted one.
-        #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .tellDowngrade(.failure(gone))])
+        // Neither znode exists, so another client must have deleted one.
+        #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .tellDowngrade(.failure(noNode))])
         harness.send(.release)
-        for name in [writer, reader] { harness.send(.deleted(name: name, .failure(gone))) }
+        for name in [writer, reader] { harness.send(.deleted(name: name, .failure(noNode))) }
         #expect(harness.isEnded)
     }
 
-    /// Without a connection no answer comes, and whoever asked must not wait for one under a lease that is over.
-    @Test func aDowngradeIsOverWhenTheLeaseIs() {
+    /// No response arrives while the client is disconnected, and the caller must not keep waiting after its lease has
+    /// ended.
+    @Test func downgradeFailsWhenLeaseExpires() {
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         harness.send(.suspended)
         #expect(
-            harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired), .tellDowngrade(.failure(gone))])
-        // It may have been executed: both nodes have to go.
+            harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired), .tellDowngrade(.failure(noNode))])
+        // The downgrade may have been executed, so both znodes must be deleted.
         let actions = harness.send(.release)
         #expect(
             actions.contains(.delete(writer, recording: false)) && actions.contains(.delete(reader, recording: false)))
     }
 
-    @Test func aDowngradeIsOverWhenTheSessionIs() {
+    @Test func downgradeFailsWhenSessionExpires() {
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         #expect(
@@ -202,26 +204,26 @@ import ZooKeeper
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         let actions = harness.send(.release)
-        // Nobody may be let in ahead of the servers: the reader's node may be there, and in the way.
+        // There must be no local handoff, because the reader's znode may exist and block the next contender.
         #expect(!actions.contains { if case .yield = $0 { true } else { false } })
         #expect(actions.contains(.delete(writer, recording: false)))
         #expect(actions.contains(.delete(reader, recording: false)))
         #expect(actions.contains(.tellDowngrade(.failure(RequestFailure(.noNode)))))
-        harness.send(.deleted(name: reader, .failure(gone)))
+        harness.send(.deleted(name: reader, .failure(noNode)))
         #expect(!harness.isEnded)
         harness.send(.deleted(name: writer, .success(())))
         #expect(harness.isEnded)
     }
 
-    @Test func aRefusedDowngradeKeepsTheWriteLock() {
+    @Test func rejectedDowngradeKeepsWriteLock() {
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
-        let refusal = RequestFailure(.notAuthorized)
-        let actions = harness.send(.replaced(reader, .failure(refusal)))
-        #expect(actions.first == .tellDowngrade(.failure(refusal)))
+        let denied = RequestFailure(.notAuthorized)
+        let actions = harness.send(.replaced(reader, .failure(denied)))
+        #expect(actions.first == .tellDowngrade(.failure(denied)))
         #expect(harness.machine.policy == .write)
-        // What was to be replaced may be gone: it is looked at.
+        // The writer's znode may have been deleted, so it is watched again.
         #expect(actions.last == .watch(writer))
-        #expect(harness.send(.watched(writer, .failure(gone))) == [.lose(.nodeDeleted), .end])
+        #expect(harness.send(.watched(writer, .failure(noNode))) == [.lose(.nodeDeleted), .end])
     }
 }

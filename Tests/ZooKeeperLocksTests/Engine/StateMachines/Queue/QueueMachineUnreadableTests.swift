@@ -3,11 +3,12 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// Behind znodes that the contender may not read.
+/// Tests waiting behind znodes that the contender has no permission to read.
 @Suite struct QueueMachineUnreadableTests {
-    private static let refused = Result<Void, RequestFailure>.failure(RequestFailure(.notAuthorized))
+    private static let denied = Result<Void, RequestFailure>.failure(RequestFailure(.notAuthorized))
 
-    /// Stands behind these, with its own node watched, and has not heard of the others.
+    /// Returns a contender that waits behind `others`. Its own znode is watched, and the other watches are still
+    /// pending.
     private func waiting(behind others: [Int32]) -> Harness {
         var harness = Harness()
         harness.enter()
@@ -17,10 +18,10 @@ import ZooKeeper
         return harness
     }
 
-    @Test func theListIsWatchedInPlaceOfThePredecessor() {
+    @Test func childWatchReplacesWatchOnUnreadablePredecessor() {
         var harness = waiting(behind: [1])
-        #expect(harness.send(.watched(Harness.other(1), Self.refused)) == [.listAndWatch(step: harness.machine.step)])
-        // It has seen what there is, and does not ask for it again until somebody comes or goes.
+        #expect(harness.send(.watched(Harness.other(1), Self.denied)) == [.listAndWatch(step: harness.machine.step)])
+        // The contender does not list the queue again until the children change.
         #expect(!harness.list(.success([Harness.other(1), Harness.name(5)])).contains { $0.lists })
         let actions = harness.send(.changed(QueueMachine.allChildren, .childrenChanged))
         #expect(actions == [.listAndWatch(step: harness.machine.step)])
@@ -28,44 +29,45 @@ import ZooKeeper
         #expect(harness.isGranted)
     }
 
-    @Test func theListIsLeftAloneWhileTheForerunnerTells() {
+    @Test func childWatchIsDeferredWhileSecondPredecessorIsWatched() {
         var harness = waiting(behind: [1, 2])
         #expect(harness.send(.watched(Harness.other(1), .success(()))) == [])
-        #expect(harness.send(.watched(Harness.other(2), Self.refused)) == [])
+        #expect(harness.send(.watched(Harness.other(2), Self.denied)) == [])
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.look(step: harness.machine.step)])
         let head = ContenderName(Harness.other(1))
-        // Whether the predecessor is there, the list alone can say.
+        // Only a listing can show whether the predecessor still exists.
         #expect(
             harness.send(.looked(step: harness.machine.step, .success(.ours(lastHead: head))))
                 == [.listAndWatch(step: harness.machine.step)])
     }
 
-    @Test func theListIsWatchedWhereNeitherMayBeRead() {
+    @Test func childWatchIsSetIfBothPredecessorsAreUnreadable() {
         var harness = waiting(behind: [1, 2])
-        #expect(harness.send(.watched(Harness.other(2), Self.refused)) == [])
-        #expect(harness.send(.watched(Harness.other(1), Self.refused)) == [.listAndWatch(step: harness.machine.step)])
+        #expect(harness.send(.watched(Harness.other(2), Self.denied)) == [])
+        #expect(harness.send(.watched(Harness.other(1), Self.denied)) == [.listAndWatch(step: harness.machine.step)])
     }
 
-    /// Nobody says when it is removed, so the deletion of the predecessor's is no grant.
-    @Test func anOwnNodeThatMayNotBeReadIsLookedForInTheList() {
+    /// No event would report the deletion of the contender's znode, so the predecessor's deletion alone cannot grant
+    /// the lock.
+    @Test func unreadableOwnNodeIsCheckedByListing() {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
         harness.list(.success([Harness.other(1), Harness.name(5)]))
         harness.send(.watched(Harness.other(1), .success(())))
-        #expect(harness.send(.watched(Harness.name(5), Self.refused)) == [])
+        #expect(harness.send(.watched(Harness.name(5), Self.denied)) == [])
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.list(step: harness.machine.step)])
         harness.list(.success([Harness.name(5)]))
         #expect(harness.isGranted)
     }
 
-    @Test func theNextConnectionAsksAnew() {
+    @Test func deniedWatchIsRetriedAfterReconnect() {
         var harness = waiting(behind: [1])
-        harness.send(.watched(Harness.other(1), Self.refused))
+        harness.send(.watched(Harness.other(1), Self.denied))
         harness.list(.success([Harness.other(1), Harness.name(5)]))
         harness.send(.suspended)
         #expect(harness.send(.connected) == [.watch(Harness.other(1)), .watch(Harness.name(5))])
-        #expect(harness.send(.watched(Harness.other(1), Self.refused)) == [.listAndWatch(step: harness.machine.step)])
+        #expect(harness.send(.watched(Harness.other(1), Self.denied)) == [.listAndWatch(step: harness.machine.step)])
     }
 }
 

@@ -4,11 +4,11 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite struct QueueMachineWaitingTests {
-    private let gone = RequestFailure(.noNode)
-    private let head = QueueMachine.Action.grant(Harness.own(5))
+    private let noNode = RequestFailure(.noNode)
+    private let grant = QueueMachine.Action.grant(Harness.own(5))
 
-    /// Behind `other(1)`, nothing watched yet.
-    private func approaching() -> Harness {
+    /// Returns a contender that waits behind `other(1)` and has no watches set yet.
+    private func waitingWithoutWatches() -> Harness {
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -16,10 +16,10 @@ import ZooKeeper
         return harness
     }
 
-    // MARK: Armed
+    // MARK: Watches
 
-    @Test func thePredecessorAndTheOwnNodeAreWatched() {
-        let harness = approaching()
+    @Test func waiterWatchesPredecessorAndOwnNode() {
+        let harness = waitingWithoutWatches()
         #expect(
             harness.actions.suffix(3) == [
                 .watch(Harness.other(1)), .watch(Harness.name(5)),
@@ -27,136 +27,136 @@ import ZooKeeper
             ])
     }
 
-    @Test func theDeletionOfTheHeadIsTheGrant() {
+    @Test func deletionOfHeadGrantsLock() {
         var harness = Harness.waiting()
-        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [head])
+        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [grant])
     }
 
-    @Test func aWaiterThatGaveUpIsNoGrant() {
-        // `other(1)` may still be there.
+    @Test func deletionOfWaitingPredecessorDoesNotGrant() {
+        // `other(1)` may still be in the queue.
         var harness = Harness.third()
         #expect(harness.send(.changed(Harness.other(2), .deleted)) == [.list(step: 2)])
         let actions = harness.list(.success([Harness.other(1), Harness.name(5)]))
-        // It is watched already; and now it is known to be the head.
+        // `other(1)` is already watched, and is now known to be the head.
         #expect(actions.last == .look(step: 2))
-        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [head])
+        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [grant])
     }
 
-    @Test func thePredecessorMayGoBeforeTheOwnNodeIsWatched() {
-        var harness = approaching()
-        #expect(harness.send(.watched(Harness.other(1), .failure(gone))) == [])
+    @Test func grantWaitsForWatchOnOwnNode() {
+        var harness = waitingWithoutWatches()
+        #expect(harness.send(.watched(Harness.other(1), .failure(noNode))) == [])
         #expect(!harness.isGranted)
-        #expect(harness.send(.watched(Harness.name(5), .success(()))) == [head])
+        #expect(harness.send(.watched(Harness.name(5), .success(()))) == [grant])
     }
 
-    @Test func withoutTheOwnWatchAListingTells() {
-        var harness = approaching()
+    @Test func queueIsListedIfOwnNodeCannotBeWatched() {
+        var harness = waitingWithoutWatches()
         harness.send(.watched(Harness.other(1), .success(())))
         harness.send(.watched(Harness.name(5), .failure(RequestFailure(.tooManyWatches))))
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.list(step: 2)])
-        #expect(harness.list(.success([Harness.name(5)])).contains(head))
+        #expect(harness.list(.success([Harness.name(5)])).contains(grant))
     }
 
-    @Test func changedDataIsNoGrant() {
+    @Test func predecessorDataChangeDoesNotGrant() {
         var harness = Harness.waiting()
         let actions = harness.send(.changed(Harness.other(1), .dataChanged))
         #expect(actions == [.watch(Harness.other(1))])
         harness.send(.watched(Harness.other(1), .success(())))
-        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [head])
+        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [grant])
     }
 
-    @Test func aReconnectDisarms() {
+    @Test func reconnectRequiresNewWatchesBeforeGrant() {
         var harness = Harness.waiting()
         #expect(harness.send(.suspended) == [])
         #expect(
             harness.send(.connected) == [
                 .watch(Harness.other(1)), .watch(Harness.name(5)),
             ])
-        // What the old watch still has to say is not worth a grant.
+        // An event from the previous connection's watch must not cause a grant.
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [])
-        #expect(harness.send(.watched(Harness.other(1), .failure(gone))) == [])
-        #expect(harness.send(.watched(Harness.name(5), .success(()))) == [head])
+        #expect(harness.send(.watched(Harness.other(1), .failure(noNode))) == [])
+        #expect(harness.send(.watched(Harness.name(5), .success(()))) == [grant])
     }
 
-    @Test func theOwnNodeIsGoneAfterAReconnect() {
+    @Test func ownNodeMissingAfterReconnectCausesReentry() {
         var harness = Harness.waiting()
         harness.send(.suspended)
         harness.send(.connected)
-        harness.send(.watched(Harness.other(1), .failure(gone)))
-        let actions = harness.send(.watched(Harness.name(5), .failure(gone)))
+        harness.send(.watched(Harness.other(1), .failure(noNode)))
+        let actions = harness.send(.watched(Harness.name(5), .failure(noNode)))
         #expect(actions == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 2)])
     }
 
-    // MARK: Who is ahead of the predecessor
+    // MARK: The second predecessor
 
-    @Test func theLastHeadTellsThatThePredecessorIsTheHead() {
+    @Test func lastHeadShowsThatPredecessorIsHead() {
         var harness = Harness.third()
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.look(step: 1)])
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(1)))
         #expect(harness.send(.looked(step: 1, .success(record))) == [])
-        #expect(harness.send(.changed(Harness.other(2), .deleted)) == [head])
+        #expect(harness.send(.changed(Harness.other(2), .deleted)) == [grant])
     }
 
-    @Test func thePredecessorMayGoWhileTheParentIsRead() {
+    @Test func predecessorDeletedDuringParentReadGrantsLock() {
         var harness = Harness.third()
         harness.send(.changed(Harness.other(1), .deleted))
         #expect(harness.send(.changed(Harness.other(2), .deleted)) == [])
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(1)))
-        #expect(harness.send(.looked(step: 1, .success(record))) == [head])
+        #expect(harness.send(.looked(step: 1, .success(record))) == [grant])
     }
 
-    @Test func thePredecessorMayBeTheLastHead() {
+    @Test func predecessorRecordedAsLastHeadGrantsLock() {
         var harness = Harness.third()
         harness.send(.changed(Harness.other(1), .deleted))
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(2)))
-        #expect(harness.send(.looked(step: 1, .success(record))) == [head])
+        #expect(harness.send(.looked(step: 1, .success(record))) == [grant])
     }
 
     @Test(arguments: [
         ParentData.foreign, .ours(lastHead: nil), .ours(lastHead: ContenderName(Harness.other(0))),
-    ]) func withoutWordAListingTells(_ data: ParentData) {
+    ]) func queueIsListedIfLastHeadIsInconclusive(_ data: ParentData) {
         var harness = Harness.third()
         harness.send(.changed(Harness.other(1), .deleted))
         #expect(harness.send(.looked(step: 1, .success(data))) == [.list(step: 2)])
     }
 
-    @Test func aLocalPredecessorThatYieldsIsAGrant() {
+    @Test func yieldByLocalPredecessorGrantsLock() {
         var harness = Harness.third()
         #expect(harness.send(.predecessorYielded(Harness.other(1))) == [])
-        #expect(harness.send(.predecessorYielded(Harness.other(2))) == [head])
+        #expect(harness.send(.predecessorYielded(Harness.other(2))) == [grant])
     }
 
     // MARK: The lease
 
-    @Test func withoutAValidLeaseAProofComesFirst() {
+    @Test func invalidLeaseRequiresQuorumWriteBeforeGrant() {
         var harness = Harness.waiting()
         let actions = harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
         #expect(actions == [.prove(Harness.own(5), step: 2)])
-        #expect(harness.send(.proved(step: 2, .success(()))) == [head])
+        #expect(harness.send(.proved(step: 2, .success(()))) == [grant])
     }
 
-    @Test func aProofThatIsNotEnoughIsRepeated() {
+    @Test func quorumWriteIsRepeatedUntilLeaseIsValid() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
         let actions = harness.send(.proved(step: 2, .success(())), leaseIsValid: false)
         #expect(actions == [.pause(.untilNextProof, step: 3)])
         #expect(harness.send(.paused(step: 3)) == [.prove(Harness.own(5), step: 4)])
-        #expect(harness.send(.proved(step: 4, .success(()))) == [head])
+        #expect(harness.send(.proved(step: 4, .success(()))) == [grant])
     }
 
-    @Test func aProofThatFindsNoNodeEntersAgain() {
+    @Test func quorumWriteThatFindsNoNodeCausesReentry() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
-        #expect(harness.send(.proved(step: 2, .failure(gone))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
+        #expect(harness.send(.proved(step: 2, .failure(noNode))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
     }
 
-    @Test func whoeverGivesUpWhileProvingLeaves() {
+    @Test func cancellationDuringQuorumWriteDeletesNode() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
         #expect(harness.send(.giveUp(.cancelled)) == [.delete(Harness.name(5), recording: false)])
     }
 
-    @Test func theEndOfTheLeaseIsALossAndTheNodeGoesWithTheRelease() {
+    @Test func leaseExpiryLosesLockAndReleaseDeletesNode() {
         var harness = Harness.held()
         #expect(harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired)])
         #expect(harness.send(.leaseEnded(.leaseExpired)) == [])
@@ -168,24 +168,24 @@ import ZooKeeper
         #expect(harness.send(.sessionEnded(.sessionExpired)) == [.lose(.sessionExpired), .end])
     }
 
-    @Test func theHolderIsToldThatItsNodeIsGone() {
+    @Test func holderIsNotifiedWhenItsNodeIsDeleted() {
         var harness = Harness.held()
         #expect(harness.actions.last == .watch(Harness.name(5)))
         harness.send(.watched(Harness.name(5), .success(())))
         #expect(harness.send(.changed(Harness.name(5), .deleted)) == [.lose(.nodeDeleted), .end])
     }
 
-    @Test func theHolderLooksAfterItsNodeInEachConnection() {
+    @Test func holderWatchesItsNodeAgainAfterReconnect() {
         var harness = Harness.held()
         harness.send(.suspended)
         #expect(harness.send(.connected) == [.watch(Harness.name(5))])
-        #expect(harness.send(.watched(Harness.name(5), .failure(gone))) == [.lose(.nodeDeleted), .end])
+        #expect(harness.send(.watched(Harness.name(5), .failure(noNode))) == [.lose(.nodeDeleted), .end])
     }
 
-    @Test func aParentThatMayBeAnotherOneIsLookedAtAgain() {
+    @Test func parentIsReadAgainAfterReentry() {
         var harness = Harness.waiting()
         harness.send(.looked(step: harness.machine.step, .success(.ours(lastHead: nil))))
-        // In the meantime the path may be removed, and made by somebody with data of his own.
+        // In the meantime, another client may have deleted the path and recreated it with its own data.
         harness.send(.sessionEnded(.sessionExpired))
         harness.enter()
         harness.create(.success(Harness.own(5)))
@@ -193,10 +193,10 @@ import ZooKeeper
         #expect(actions.contains(.look(step: harness.machine.step)))
     }
 
-    // MARK: What else may come
+    // MARK: Other events
 
     @Test func tooManyWatchesLeavesTheQueue() {
-        var harness = approaching()
+        var harness = waitingWithoutWatches()
         #expect(
             harness.send(.watched(Harness.other(1), .failure(RequestFailure(.tooManyWatches))))
                 == [.delete(Harness.name(5), recording: false)])
@@ -204,8 +204,8 @@ import ZooKeeper
         #expect(harness.departures == [.failed(RequestFailure(.tooManyWatches), operation: "get")])
     }
 
-    @Test func aWatchThatWasNotSetIsAskedForAgain() {
-        var harness = approaching()
+    @Test func throttledWatchIsRetried() {
+        var harness = waitingWithoutWatches()
         let actions = harness.send(.watched(Harness.other(1), .failure(RequestFailure(.throttled))))
         #expect(actions == [.pause(.backOff(attempt: 1), step: 1)])
         #expect(harness.send(.paused(step: 1)) == [.watch(Harness.other(1))])
@@ -216,8 +216,8 @@ import ZooKeeper
         #expect(harness.send(.changed(Harness.other(0), .deleted)) == [])
     }
 
-    @Test func orderIsRightAcrossTheWrapOfTheNumber() {
-        // Behind 2147483647 comes -2147483648.
+    @Test func orderIsCorrectAcrossSequenceWraparound() {
+        // The sequence number after 2147483647 is -2147483648.
         var harness = Harness()
         harness.enter()
         harness.create(.success(Harness.own(.min)))

@@ -11,7 +11,7 @@ import Testing
             + digits
     }
 
-    /// What the last of them sees of the others.
+    /// Returns the view of a contender that is queued behind contenders with the given `claims`.
     private func view(_ policy: QueuePolicy, behind claims: [Claim], followedBy: Claim? = nil) -> QueueView? {
         let own = name(claims.count, policy.claim, uuid: Self.uuid)
         var names = claims.enumerated().map { name($0.offset, $0.element) } + [own]
@@ -33,19 +33,19 @@ import Testing
         #expect(two.forerunner?.string == name(0, .write))
     }
 
-    @Test func aWriterWaitsForEverybodyAhead() throws {
+    @Test func writerWaitsForAllContendersAhead() throws {
         #expect(view(.write, behind: [])?.opening == .now)
         let one = try #require(view(.write, behind: [.read]))
         #expect(one.opening == .afterPredecessor(isHead: true))
-        // Readers leave in any order: the one before the last says nothing.
+        // Readers leave in any order, so watching the second predecessor would not help.
         let some = try #require(view(.write, behind: [.read, .read, .read]))
         #expect(some.opening == .afterPredecessor(isHead: false))
         #expect(some.predecessor?.string == name(2, .read))
         #expect(some.forerunner == nil)
     }
 
-    /// It may become a reader, in its own place.
-    @Test(arguments: [QueuePolicy.write, .exclusive]) func aWriterThatGoesIsNoGrant(policy: QueuePolicy) {
+    /// The writer may have downgraded to a reader at the same position.
+    @Test(arguments: [QueuePolicy.write, .exclusive]) func deletionOfWriterDoesNotImplyGrant(policy: QueuePolicy) {
         #expect(view(policy, behind: [.write])?.opening == .afterPredecessor(isHead: false))
         #expect(view(policy, behind: [.exclusive])?.opening == .afterPredecessor(isHead: true))
     }
@@ -53,24 +53,24 @@ import Testing
     // MARK: Permits
 
     @Test func permitsAreCountedInOrder() {
-        func turn(_ own: Int, behind counts: [Int]) -> QueueView.Opening? {
+        func condition(_ own: Int, behind counts: [Int]) -> QueueView.Opening? {
             view(.permits(own, of: 3), behind: counts.map { .permits($0) })?.opening
         }
-        #expect(turn(3, behind: []) == .now)
-        #expect(turn(1, behind: [1, 1]) == .now)
-        #expect(turn(1, behind: [1, 1, 1]) == .afterSome)
-        #expect(turn(2, behind: [1, 1]) == .afterSome)
-        #expect(turn(1, behind: [1, 1, 1, 1]) == .afterPredecessor(isHead: false))
-        // One is free, and kept for the one ahead.
-        #expect(turn(1, behind: [1, 1, 2]) == .afterPredecessor(isHead: false))
-        // Whoever knows nothing of permits wants to be alone.
+        #expect(condition(3, behind: []) == .now)
+        #expect(condition(1, behind: [1, 1]) == .now)
+        #expect(condition(1, behind: [1, 1, 1]) == .afterSome)
+        #expect(condition(2, behind: [1, 1]) == .afterSome)
+        #expect(condition(1, behind: [1, 1, 1, 1]) == .afterPredecessor(isHead: false))
+        // One permit is free, but it is reserved for the waiter ahead.
+        #expect(condition(1, behind: [1, 1, 2]) == .afterPredecessor(isHead: false))
+        // A contender that is not a semaphore's needs exclusive access.
         #expect(view(.permits(1, of: 3), behind: [.exclusive])?.opening == .afterSome)
         #expect(
             view(.permits(1, of: 3), behind: [.permits(1), .exclusive])?.opening == .afterPredecessor(isHead: false))
         #expect(view(.exclusive, behind: [.permits(1)])?.opening == .afterPredecessor(isHead: true))
     }
 
-    @Test func whoeverIsBehindIsSeen() {
+    @Test func viewDetectsFollowers() {
         #expect(view(.permits(1, of: 3), behind: [])?.hasFollowers == false)
         #expect(view(.permits(1, of: 3), behind: [], followedBy: .permits(1))?.hasFollowers == true)
     }
@@ -84,7 +84,7 @@ import Testing
         ("7f3c0a52111122223333444455556666__lock__0000000012", .exclusive),
         ("_c_7f3c0a52-1111-2222-3333-444455556666-permits-7-0000000012", .permits(7)),
         ("_c_7f3c0a52-1111-2222-3333-444455556666-permits-99999999--2147483648", .permits(99_999_999)),
-    ]) func claims(text: String, claim: Claim) {
+    ]) func claimIsParsedFromName(text: String, claim: Claim) {
         #expect(ContenderName(text)?.claim == claim)
     }
 
@@ -95,18 +95,18 @@ import Testing
         "_c_7f3c0a52-1111-2222-3333-444455556666-permit-1-0000000012",
         "_c_7f3c0a52-1111-2222-3333-444455556666-__READ_0000000012",
         "_c_7f3c0a52-1111-2222-3333-444455556666-1-0000000012", "-0000000012",
-    ]) func noContenders(text: String) {
+    ]) func malformedClaimsAreRejected(text: String) {
         #expect(ContenderName(text) == nil)
     }
 
-    @Test func theReadersNameInAWritersPlace() {
+    @Test func downgradedNameKeepsWritersSequenceNumber() {
         let writer = ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-__WRIT__-000000007")
         #expect(writer?.downgraded == "_c_7f3c0a52-1111-2222-3333-444455556666-__READ__-000000007")
         #expect(ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-__READ__0000000007")?.downgraded == nil)
         #expect(ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000007")?.downgraded == nil)
     }
 
-    @Test func whoseNodeItIs() {
+    @Test func nameBelongsOnlyToItsOwnUUID() {
         for naming in ContenderNaming.allCases {
             let uuid = naming.identifier(Self.uuid)
             for claim in [Claim.exclusive, .read, .write, .permits(3)] {
@@ -119,7 +119,7 @@ import Testing
         }
     }
 
-    @Test func whatASemaphoresParentSays() {
+    @Test func semaphoreParentDataStoresPermitCount() {
         #expect(ParentData(ParentData.semaphore(7)) == .ours(lastHead: nil, permits: 7))
         #expect(ParentData(ParentData.semaphore(7)).permits == 7)
         #expect(ParentData(ParentData.empty).permits == nil)

@@ -6,7 +6,7 @@ import ZooKeeper
 @Suite struct TurnMachineTests {
     private typealias Machine = TurnMachine<String>
 
-    /// A machine that holds by znode 1, with those in line.
+    /// Returns a machine that holds the lock through znode 1, after the tasks in `line` have requested turns.
     private static func held(
         _ maxConsecutive: Int = 3, linger: Duration = .zero, firstTurn: UInt32 = 1, hasWaited: Bool = false,
         line: [String] = ["a"]
@@ -21,182 +21,182 @@ import ZooKeeper
         .init(node: node, token: FencingToken(rawValue: czxid, turn: number))
     }
 
-    @Test func thoseInLineTakeTurnsInTheirOrder() {
+    @Test func waitersTakeTurnsInOrder() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
         #expect(machine.take() == nil)
         #expect(machine.ask("a") == .waits(ticket: 0, ahead: 0))
-        #expect(machine.words == ["enter 1"])
+        #expect(machine.actionLog == ["enter 1"])
         #expect(machine.ask("b") == .waits(ticket: 1, ahead: 1))
         #expect(machine.ask("c", mayWait: false) == .refused(ahead: 2))
-        #expect(machine.words == [])
+        #expect(machine.actionLog == [])
         machine.granted(1, czxid: 100, hasWaited: false)
-        #expect(machine.words == ["look 1", "grant a 0000000000000064.00000001"])
+        #expect(machine.actionLog == ["look 1", "grant a 0000000000000064.00000001"])
         #expect(machine.ask("d", mayWait: false) == .refused(ahead: 2))
         machine.ended(Self.turn(1), at: .zero)
-        #expect(machine.words == ["grant b 0000000000000064.00000002"])
+        #expect(machine.actionLog == ["grant b 0000000000000064.00000002"])
         machine.ended(Self.turn(2), at: .zero)
-        #expect(machine.words == ["give back 1"])
+        #expect(machine.actionLog == ["give back 1"])
         #expect(machine.node == .none)
     }
 
-    @Test func whoeverWasThereBeforeTheLookWaitsForTheBound() {
+    @Test func turnsBeforeListingCountTowardsLimit() {
         var machine = Self.held(2, line: ["a", "b", "c"])
-        #expect(machine.words == ["enter 1", "look 1", "grant a 0000000000000064.00000001"])
+        #expect(machine.actionLog == ["enter 1", "look 1", "grant a 0000000000000064.00000001"])
         machine.ended(Self.turn(1), at: .zero)
         _ = machine.takeActions()
         machine.ended(Self.turn(2), at: .zero)
-        // Not before the look tells.
-        #expect(machine.words == [])
+        // No further turn is granted until the listing arrives.
+        #expect(machine.actionLog == [])
         var alone = machine
         alone.sawNobody(1)
-        #expect(alone.words == ["grant c 0000000000000064.00000003"])
+        #expect(alone.actionLog == ["grant c 0000000000000064.00000003"])
         machine.sawOthers(1)
-        // Ahead of the removal: so it is in the queue all the time.
-        #expect(machine.words == ["enter 2", "give back 1"])
+        // The new znode is created before the old one is deleted, so the process never leaves the queue.
+        #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
 
-    @Test func whoeverComesLaterWaitsForTheBoundFromThenOn() {
+    @Test func turnsAreCountedFromArrivalOfNewContender() {
         var machine = Self.held(2, line: ["a", "b", "c", "d", "e"])
         machine.sawNobody(1)
         for turn in 1...3 { machine.ended(Self.turn(UInt32(turn)), at: .zero) }
         _ = machine.takeActions()
         machine.sawOthers(1)
-        #expect(machine.words == [])
-        // The fourth was the first that counts.
+        #expect(machine.actionLog == [])
+        // The fourth turn is the first that counts towards the limit.
         machine.ended(Self.turn(4), at: .zero)
-        #expect(machine.words == ["grant e 0000000000000064.00000005"])
+        #expect(machine.actionLog == ["grant e 0000000000000064.00000005"])
         _ = machine.ask("f")
         machine.ended(Self.turn(5), at: .zero)
-        #expect(machine.words == ["enter 2", "give back 1"])
+        #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
 
-    @Test func aProcessThatHadToWaitCountsFromTheFirst() {
+    @Test func processThatWaitedCountsAllTurns() {
         var machine = Self.held(2, hasWaited: true, line: ["a", "b", "c"])
         machine.ended(Self.turn(1), at: .zero)
         machine.ended(Self.turn(2), at: .zero)
         #expect(
-            machine.words == [
+            machine.actionLog == [
                 "enter 1", "grant a 0000000000000064.00000001", "grant b 0000000000000064.00000002", "enter 2",
                 "give back 1",
             ])
     }
 
-    @Test func whatLingersIsTakenAgainAndGivenBackInTheEnd() {
+    @Test func lingeringNodeIsReusedAndEventuallyReleased() {
         var machine = Self.held(linger: .seconds(10))
         machine.ended(Self.turn(1), at: .seconds(1))
-        #expect(machine.words == ["enter 1", "grant a 0000000000000064.00000001", "look 1", "wake 11.0 seconds"])
+        #expect(machine.actionLog == ["enter 1", "grant a 0000000000000064.00000001", "look 1", "wake 11.0 seconds"])
         machine.sawNobody(1)
         #expect(machine.take() == Self.turn(2))
         #expect(machine.take() == nil)
         machine.woken(at: .seconds(11))
         machine.ended(Self.turn(2), at: .seconds(12))
-        #expect(machine.words == ["wake 22.0 seconds"])
+        #expect(machine.actionLog == ["wake 22.0 seconds"])
         #expect(machine.take() == Self.turn(3))
         machine.ended(Self.turn(3), at: .seconds(15))
         machine.woken(at: .seconds(22))
-        // Since the last turn it is not so long.
-        #expect(machine.words == ["wake 25.0 seconds"])
+        // The linger time has not yet passed since the last turn.
+        #expect(machine.actionLog == ["wake 25.0 seconds"])
         machine.woken(at: .seconds(25))
-        #expect(machine.words == ["give back 1"])
+        #expect(machine.actionLog == ["give back 1"])
     }
 
-    @Test func whatLingersGoesWhenSomebodyComes() {
+    @Test func lingeringNodeIsReleasedWhenContenderArrives() {
         var machine = Self.held(linger: .seconds(10))
         machine.ended(Self.turn(1), at: .zero)
         machine.sawNobody(1)
         _ = machine.takeActions()
         machine.sawOthers(1)
-        #expect(machine.words == ["give back 1"])
-        // Old news.
+        #expect(machine.actionLog == ["give back 1"])
+        // Stale events are ignored.
         machine.sawOthers(1)
         machine.woken(at: .seconds(10))
-        #expect(machine.words == [])
+        #expect(machine.actionLog == [])
     }
 
-    @Test func whatIsLostIsNobodysTurn() {
+    @Test func lostNodeGrantsNoMoreTurns() {
         var machine = Self.held(line: ["a", "b"])
         _ = machine.takeActions()
         machine.lost(1, .sessionExpired)
-        #expect(machine.words == ["lose 1", "enter 2"])
+        #expect(machine.actionLog == ["lose 1", "enter 2"])
         #expect(machine.take() == nil)
         machine.ended(Self.turn(1), at: .zero)
-        // The rest of it, which may be in the way of others.
-        #expect(machine.words == ["give back 1"])
+        // The lost znode may still exist and block other contenders, so it is released.
+        #expect(machine.actionLog == ["give back 1"])
         machine.granted(2, czxid: 200, hasWaited: false)
-        #expect(machine.words == ["grant b 00000000000000c8.00000001"])
+        #expect(machine.actionLog == ["grant b 00000000000000c8.00000001"])
     }
 
-    @Test func whoeverLeavesLeavesNothing() {
+    @Test func lastWaiterToLeaveWithdrawsQueueEntry() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
         for waiter in ["a", "b", "c"] { _ = machine.ask(waiter) }
         _ = machine.takeActions()
         #expect(machine.leave(1, at: .zero).ahead == 1)
         #expect(machine.leave(1, at: .zero).isTooLate)
         #expect(machine.leave(0, at: .zero).ahead == 0)
-        #expect(machine.words == [])
+        #expect(machine.actionLog == [])
         #expect(machine.leave(2, at: .zero).withdraws)
-        #expect(machine.words == ["withdraw 1 c"])
-        // It was granted all the same.
+        #expect(machine.actionLog == ["withdraw 1 c"])
+        // The entry was granted despite the withdrawal.
         machine.granted(1, czxid: 100, hasWaited: false)
-        #expect(machine.words == ["give back 1"])
+        #expect(machine.actionLog == ["give back 1"])
         machine.departed(1, isTaken: false)
-        #expect(machine.words == [])
+        #expect(machine.actionLog == [])
     }
 
-    @Test func whoeverTriesLearnsThatItIsTakenAndTheOthersQueue() {
+    @Test func failedTryAcquireRequeuesRemainingWaiters() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
         #expect(machine.ask("a", mayWait: false) == .waits(ticket: 0, ahead: 0))
-        #expect(machine.words == ["try 1"])
+        #expect(machine.actionLog == ["try 1"])
         _ = machine.ask("b")
         machine.departed(1, isTaken: true)
-        #expect(machine.words == ["fail a", "enter 2"])
+        #expect(machine.actionLog == ["fail a", "enter 2"])
         machine.departed(2, isTaken: false)
-        #expect(machine.words == ["fail b"])
+        #expect(machine.actionLog == ["fail b"])
     }
 
-    /// The znode is idle, and may be kept if nobody else is there.
-    @Test func whoeverTriesWaitsForTheLook() {
+    /// The znode is idle, and the process may keep it if there are no other contenders.
+    @Test func tryAcquireWaitsForPendingQueueListing() {
         var machine = Self.held(1, linger: .seconds(10))
         machine.ended(Self.turn(1), at: .zero)
         _ = machine.takeActions()
         #expect(machine.ask("b", mayWait: false) == .waits(ticket: 1, ahead: 0))
         #expect(machine.ask("c", mayWait: false) == .refused(ahead: 1))
         _ = machine.ask("d")
-        var (alone, lost, left, blind) = (machine, machine, machine, machine)
-        blind.lookFailed(1)
-        #expect(blind.words == ["give back 1", "try 2"])
+        var (alone, lost, left, unlisted) = (machine, machine, machine, machine)
+        unlisted.lookFailed(1)
+        #expect(unlisted.actionLog == ["give back 1", "try 2"])
         alone.sawNobody(1)
-        #expect(alone.words == ["grant b 0000000000000064.00000002"])
+        #expect(alone.actionLog == ["grant b 0000000000000064.00000002"])
         machine.sawOthers(1)
-        #expect(machine.words == ["refuse b", "enter 2", "give back 1"])
+        #expect(machine.actionLog == ["refuse b", "enter 2", "give back 1"])
         lost.lost(1, .sessionExpired)
-        #expect(lost.words == ["give back 1", "try 2"])
+        #expect(lost.actionLog == ["give back 1", "try 2"])
         lost.departed(2, isTaken: true)
-        #expect(lost.words == ["fail b", "enter 3"])
+        #expect(lost.actionLog == ["fail b", "enter 3"])
         #expect(left.leave(1, at: .zero).ahead == 0)
         left.lost(1, .sessionExpired)
-        #expect(left.words == ["give back 1", "enter 2"])
+        #expect(left.actionLog == ["give back 1", "enter 2"])
     }
 
-    @Test func aRequestToGiveUpEndsTheProcesssTurns() {
+    @Test func revocationReleasesNodeAfterCurrentTurn() {
         var machine = Self.held(100, linger: .seconds(1), line: ["a", "b"])
         machine.sawNobody(1)
         _ = machine.takeActions()
         machine.revoked(1)
         machine.ended(Self.turn(1), at: .zero)
-        #expect(machine.words == ["enter 2", "give back 1"])
+        #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
 
-    @Test func afterTheLastTurnComesAnotherZnode() {
+    @Test func exhaustedTurnCounterRequiresNewNode() {
         var machine = Self.held(100, firstTurn: .max - 1, line: ["a", "b", "c"])
         machine.sawNobody(1)
         machine.ended(Self.turn(.max - 1), at: .zero)
         _ = machine.takeActions()
         machine.ended(Self.turn(.max), at: .zero)
-        #expect(machine.words == ["enter 2", "give back 1"])
+        #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
 
-    @Test func theLineKeepsItsOrderWhoeverLeaves() {
+    @Test func waiterQueueKeepsOrderAfterRemovals() {
         var line = WaitingLine<Int>()
         var expected: [Int] = []
         for number in 0..<500 {
@@ -217,8 +217,8 @@ import ZooKeeper
 }
 
 extension TurnMachine<String> {
-    /// The actions, for comparison.
-    fileprivate var words: [String] {
+    /// The pending actions as strings, for easy comparison.
+    fileprivate var actionLog: [String] {
         mutating get {
             takeActions().map { action in
                 switch action {

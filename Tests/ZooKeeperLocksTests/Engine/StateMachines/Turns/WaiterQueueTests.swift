@@ -2,8 +2,8 @@ import Testing
 
 @testable import ZooKeeperLocks
 
-struct WaitingLineTests {
-    @Test func whoeverLeavesIsToldHowManyWereAhead() {
+struct WaiterQueueTests {
+    @Test func removeReturnsNumberOfWaitersAhead() {
         var line = WaitingLine<String>()
         let tickets = ["a", "b", "c", "d"].map { line.append($0) }
         #expect(line.remove(tickets[1])?.ahead == 1)
@@ -15,8 +15,8 @@ struct WaitingLineTests {
         #expect(line.remove(tickets[0]) == nil)
     }
 
-    /// One task holds its turn for long, and others keep giving up behind it.
-    @Test func thoseWhoLeftTakeNoRoom() {
+    /// Models one task that holds its turn for a long time while many others stop waiting behind it.
+    @Test func removedWaitersDoNotAccumulate() {
         var line = WaitingLine<Int>()
         let first = line.append(-1)
         for number in 0..<10_000 {
