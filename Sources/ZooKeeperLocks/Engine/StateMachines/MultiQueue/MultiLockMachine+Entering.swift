@@ -56,9 +56,7 @@ extension MultiLockMachine {
         guard case .entering(let created?, let listings) = phase, listings.all != nil else { return }
         switch created {
         case .success(let entered) where entered.names.count != count:
-            fail(
-                RequestFailure(.internalInconsistency, detail: "the server's response has an unexpected type"), "commit"
-            )
+            fail(.unexpectedReply, "commit")
         case .success(let entered):
             handleEntered(entered, listings)
         case .failure(let failure) where failure.outcomeIsUnknown:
