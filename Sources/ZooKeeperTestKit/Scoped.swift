@@ -1,8 +1,8 @@
-/// A server or an ensemble that runs only as long as a closure does.
+/// A server or ensemble whose lifetime is limited to a closure.
 protocol Scoped: AnyObject, Sendable {
-    /// Starts every server that does not run. Returns when they serve.
+    /// Starts every server that is not running, and returns once they are serving requests.
     func bringUp() async throws
-    /// Ends all servers for good and removes their directories, also in a cancelled task.
+    /// Permanently shuts down all servers and removes their directories, even if the task is cancelled.
     func end() async throws(TestKitError)
 }
 
@@ -15,8 +15,8 @@ extension TestEnsemble: Scoped {
 }
 
 extension Scoped {
-    /// Starts what `make` prepares. If another process has taken one of its ports, tries again with a new one on other
-    /// ports, up to five times in all.
+    /// Starts the instance that `make` creates. If another process has taken one of its ports, retries with a new
+    /// instance on different ports, for up to five attempts in total.
     static func started(_ make: @Sendable () async throws -> Self) async throws -> Self {
         var attempt = 1
         while true {
@@ -33,7 +33,7 @@ extension Scoped {
         }
     }
 
-    /// Runs `body`, and then calls ``end()`` in any case.
+    /// Runs `body` and always calls ``end()`` afterwards.
     func ending<R>(
         isolation: isolated (any Actor)? = #isolation,
         after body: (Self) async throws -> sending R
@@ -42,7 +42,7 @@ extension Scoped {
         do {
             result = try await body(self)
         } catch {
-            // The error of `body` is more useful than one about the clean-up.
+            // Ignore a clean-up error, because the error from `body` is more useful.
             try? await end()
             throw error
         }

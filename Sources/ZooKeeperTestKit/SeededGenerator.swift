@@ -1,4 +1,4 @@
-/// A generator that returns the same numbers for the same seed, so that a test with random faults can be repeated.
+/// A deterministic random number generator, which makes tests with random faults reproducible from a seed.
 ///
 /// The algorithm is SplitMix64 (Steele, Lea and Flood 2014).
 public struct SeededGenerator: RandomNumberGenerator, Sendable {

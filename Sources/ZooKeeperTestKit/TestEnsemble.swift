@@ -1,4 +1,4 @@
-/// An ensemble of real ZooKeeper servers for tests, each a child process with its own directory.
+/// An ensemble of real ZooKeeper servers for tests. Each server runs as a child process with its own directory.
 ///
 /// ```swift
 /// try await TestEnsemble.with { ensemble in
@@ -7,25 +7,24 @@
 /// }
 /// ```
 ///
-/// All members listen on free ports of 127.0.0.1, which are reserved for them as long as this object exists and stay
-/// the same when members restart. The members are ended and their directories removed in every case, as with
-/// `TestServer`.
+/// All members listen on free ports on 127.0.0.1. The ports stay reserved as long as this object exists and do not
+/// change when a member restarts. As with `TestServer`, the members are always shut down and their directories removed.
 ///
 /// All methods may be called from any task.
 public final class TestEnsemble: Sendable {
-    /// The members, in the order of their numbers.
+    /// The members, ordered by member number.
     ///
-    /// Each member can be killed, paused, stopped and restarted on its own. The `restart` of a member waits until the
-    /// member serves as part of a quorum, at most for its start timeout. If too many others are down, it throws
-    /// `notReady`, and the member does not run. To start several members, use ``start()``.
+    /// Each member can be killed, paused, stopped and restarted individually. Calling `restart` on a member waits, for
+    /// up to its start timeout, until it is serving as part of a quorum. If too many other members are down, the call
+    /// throws `notReady` and leaves the member stopped. To start several members together, use ``start()``.
     public let members: [TestServer]
     let configuration: Configuration
-    /// Kept because it reserves the ports of the members.
+    /// Retained to keep the members' ports reserved.
     private let ports: QuorumPorts
 
-    /// Prepares the directories and ports, without starting a server. `end` removes them.
+    /// Prepares the directories and ports without starting any server. Call `end` to clean up.
     ///
-    /// - Parameter route: Returns the address at which one member looks for another.
+    /// - Parameter route: Returns the address that one member uses to connect to another.
     init(
         _ size: Int,
         _ configuration: Configuration,
@@ -50,23 +49,25 @@ public final class TestEnsemble: Sendable {
         self.members = members
     }
 
-    /// The addresses of all members for a client, such as `127.0.0.1:12345,127.0.0.1:12346,127.0.0.1:12347`.
+    /// The connect string listing all members, such as `127.0.0.1:12345,127.0.0.1:12346,127.0.0.1:12347`.
     public var connectString: String { members.map(\.connectString).joined(separator: ",") }
-    /// The members' unit of time.
+    /// The length of a tick on every member.
     public var tickTime: Duration { configuration.tickTime }
 
-    /// Starts an ensemble, runs `body` once all members serve, and ends the ensemble in any case.
+    /// Starts an ensemble, runs `body` once all members are serving, and always shuts the ensemble down afterwards.
     ///
-    /// When this returns or throws, all servers have ended and their directories are gone. Cancelling the task stops a
-    /// start that is under way. Once `body` runs, it has to handle cancellation itself.
+    /// By the time this method returns or throws, all servers have exited and their directories have been removed.
+    /// Cancelling the task aborts a startup that is in progress. Once `body` is running, it must handle cancellation
+    /// itself.
     ///
     /// - Parameters:
     ///   - size: The number of members, 2 to 9.
-    ///   - configuration: How the members are set up.
+    ///   - configuration: The configuration of the members.
     ///   - isolation: The actor on which `body` runs.
-    ///   - body: The work with the ensemble. Do not use the ensemble or its members after it returns.
-    /// - Returns: What `body` returns.
-    /// - Throws: What `body` throws; `TestKitError` and `CancellationError` as `TestServer.with` does.
+    ///   - body: The closure that uses the ensemble. Do not use the ensemble or its members after it returns.
+    /// - Returns: The value returned by `body`.
+    /// - Throws: Any error thrown by `body`, and `TestKitError` or `CancellationError` in the same cases as
+    ///   `TestServer.with`.
     public static func with<R>(
         _ size: Int = 3,
         configuration: Configuration = .init(),
@@ -83,8 +84,8 @@ public final class TestEnsemble: Sendable {
         )
     }
 
-    /// Does the same with members that look for each other at the addresses that `route` returns, such as those of
-    /// proxies in front of them. `route` is called before any member starts, and again with other addresses if a port
+    /// Runs `body` with an ensemble whose members connect to each other at the addresses that `route` returns, such as
+    /// those of proxies. `route` is called before any member starts, and is called again with new addresses if a port
     /// turns out to be taken.
     package static func with<R>(
         _ size: Int,
@@ -104,8 +105,7 @@ public final class TestEnsemble: Sendable {
         )
     }
 
-    /// Does the same with another environment and other routes between the members, so that the kit's own tests can
-    /// choose them.
+    /// Runs `body` with an ensemble that uses a custom environment and custom routes. Used by the test kit's own tests.
     static func with<R>(
         _ size: Int = 3,
         configuration: Configuration = .init(),
@@ -120,9 +120,9 @@ public final class TestEnsemble: Sendable {
         return try await ensemble.ending(after: body)
     }
 
-    /// Starts all members that are not running, at the same time. Returns when they serve as part of a quorum.
+    /// Concurrently starts all members that are not running, and returns once they are serving as part of a quorum.
     ///
-    /// - Throws: What `TestServer.restart` throws. After an error, some of the members may be running.
+    /// - Throws: Any error thrown by `TestServer.restart`. Some members may still be running after an error.
     public func start() async throws {
         try await withThrowingTaskGroup { group in
             for member in members where !member.isRunning {
@@ -132,10 +132,10 @@ public final class TestEnsemble: Sendable {
         }
     }
 
-    /// Ends all members at the same time, in an orderly way, as `TestServer.stop` does.
+    /// Gracefully stops all members concurrently, as `TestServer.stop` does for one.
     ///
-    /// Returns when their processes are gone, also in a cancelled task. ``start()`` starts them again, with the same
-    /// ports and data.
+    /// Returns once their processes have exited, even if the task is cancelled. Call ``start()`` to start them again
+    /// with the same ports and data.
     public func stop() async {
         await withTaskGroup { group in
             for member in members {
@@ -144,7 +144,7 @@ public final class TestEnsemble: Sendable {
         }
     }
 
-    /// Ends all members for good and removes their directories, also in a cancelled task.
+    /// Permanently shuts down all members and removes their directories, even if the task is cancelled.
     func end() async throws(TestKitError) {
         let errors = await withTaskGroup { group in
             for member in members {

@@ -1,6 +1,6 @@
-/// An error of a test server or ensemble: what went wrong, and what to do about it.
+/// An error from a test server or ensemble, with a message that explains what went wrong and how to fix it.
 public struct TestKitError: Error, Sendable, CustomStringConvertible {
-    /// The kind of an error. Compare it with `==`, or use a `switch` with a `default`.
+    /// The kind of error. Compare codes with `==`, or use a `switch` with a `default` case.
     public struct Code: Sendable, Hashable, CustomStringConvertible {
         private enum Kind: String, Sendable {
             case javaMissing, jarsMissing, invalidConfiguration, directoryUnusable, noFreePort, addressInUse
@@ -9,41 +9,41 @@ public struct TestKitError: Error, Sendable, CustomStringConvertible {
 
         private let kind: Kind
 
-        /// No Java runtime that can be used was found.
+        /// No usable Java runtime was found.
         public static let javaMissing = Code(kind: .javaMissing)
         /// The ZooKeeper server's jars were not found.
         public static let jarsMissing = Code(kind: .jarsMissing)
-        /// A value of the configuration cannot be used, or a four-letter word does not have four letters.
+        /// A configuration value is invalid, or a four-letter command does not consist of four letters.
         public static let invalidConfiguration = Code(kind: .invalidConfiguration)
-        /// The server's own directory could not be created or written to.
+        /// The server's directory could not be created or written to.
         public static let directoryUnusable = Code(kind: .directoryUnusable)
         /// No free TCP port was found on 127.0.0.1.
         public static let noFreePort = Code(kind: .noFreePort)
         /// Another process has taken the server's port.
         public static let addressInUse = Code(kind: .addressInUse)
-        /// A child process could not be started at all.
+        /// A child process could not be spawned.
         public static let spawnFailed = Code(kind: .spawnFailed)
-        /// The server ended before it was ready.
+        /// The server exited before it was ready.
         public static let exitedEarly = Code(kind: .exitedEarly)
-        /// The server runs, but did not serve within the start timeout.
+        /// The server process started, but was not serving requests within the start timeout.
         public static let notReady = Code(kind: .notReady)
-        /// The operation needs a running server, but the server was killed or has ended.
+        /// The operation requires a running server, but the server has been killed or has exited.
         public static let notRunning = Code(kind: .notRunning)
-        /// Another restart of the same server is under way.
+        /// Another restart of the same server is in progress.
         public static let busy = Code(kind: .busy)
-        /// The server did not answer a four-letter word in time, or refused the connection.
+        /// The server did not respond to a four-letter command in time, or refused the connection.
         public static let noAnswer = Code(kind: .noAnswer)
         /// The server's directory could not be removed.
         public static let leftBehind = Code(kind: .leftBehind)
-        /// The ensemble had no leader with a quorum in time.
+        /// The ensemble did not have a leader with a quorum within the timeout.
         public static let noLeader = Code(kind: .noLeader)
 
         public var description: String { kind.rawValue }
     }
 
-    /// The kind of the error.
+    /// The kind of error.
     public let code: Code
-    /// What was tried, what happened, and what to do next.
+    /// A description of the failed operation, the cause and the suggested fix.
     public let message: String
     /// The last lines of the server's log, if there are any.
     public let logTail: String?
@@ -56,7 +56,7 @@ public struct TestKitError: Error, Sendable, CustomStringConvertible {
 
     public var description: String {
         guard let logTail else { return message }
-        guard !logTail.isEmpty else { return message + " (its log is empty)" }
-        return message + "\nThe last lines of its log:\n" + logTail
+        guard !logTail.isEmpty else { return message + " (the server log is empty)" }
+        return message + "\nLast lines of the server log:\n" + logTail
     }
 }

@@ -3,21 +3,22 @@ import ZooKeeper
 extension TestServer {
     /// The settings of a test server. Every property has a default that suits most tests.
     public struct Configuration: Sendable {
-        /// The server's unit of time, at least 1 ms. Session timeouts are limited to between 2 and 20 ticks. Default:
+        /// The length of a server tick, at least 1 ms. Session timeouts are limited to between 2 and 20 ticks. Default:
         /// 500 ms.
         public var tickTime: Duration = .milliseconds(500)
-        /// Whether znodes with a time to live can be created. Default: true (a server's own default is false).
+        /// Whether TTL znodes can be created. Default: `true` (ZooKeeper's own default is `false`).
         public var extendedTypes = true
-        /// The interval at which the server removes empty containers and znodes whose time to live has passed, at least
-        /// 1 ms. Default: 60 s, which is also a server's own default. Choose a shorter one to test such znodes.
+        /// How often the server deletes empty containers and expired TTL znodes, at least 1 ms. Default: 60 s, the same
+        /// as ZooKeeper's. Use a shorter interval to test such znodes.
         public var containerCheckInterval: Duration = .seconds(60)
-        /// The largest number of connections from one address. Default: 0, which means no limit.
+        /// The maximum number of connections from one address. Default: 0, which means no limit.
         public var maxClientConnections = 0
-        /// Additional settings for `zoo.cfg`, which override those of the kit. Default: none.
+        /// Additional `zoo.cfg` settings, which override the test kit's. Default: none.
         public var additionalSettings: [String: String] = [:]
-        /// Additional options for the JVM. They come after those of the kit and so override them. Default: none.
+        /// Additional JVM options. They are passed after the test kit's options and therefore override them. Default:
+        /// none.
         public var jvmOptions: [String] = []
-        /// How long a start or restart may take until the server serves. Default: 60 s.
+        /// How long to wait for the server to begin serving requests after a start or restart. Default: 60 s.
         public var startTimeout: Duration = .seconds(60)
 
         /// Creates the default configuration.

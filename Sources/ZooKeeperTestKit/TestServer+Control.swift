@@ -3,19 +3,20 @@ import Subprocess
 import ZooKeeper
 
 extension TestServer {
-    /// Kills the server with SIGKILL, as a crash would. Returns when the process is gone, also in a cancelled task.
+    /// Kills the server with SIGKILL to simulate a crash. Returns once the process has exited, even if the task is
+    /// cancelled.
     ///
-    /// A restart that waits for this process to serve throws `exitedEarly`.
+    /// A concurrent restart that is waiting for this process to begin serving throws `exitedEarly`.
     /// - Throws: `notRunning` if there is no server to kill.
     public func kill() async throws {
         guard let (process, exit) = running, process.send(.kill) else { throw notRunning("kill") }
         _ = await exit.value
     }
 
-    /// Stops every thread of the server with SIGSTOP, as a long pause of the JVM or the machine would.
+    /// Suspends every thread of the server with SIGSTOP, to simulate a long JVM or machine pause.
     ///
-    /// When this returns, the server does nothing until `resume`, `kill` or `restart` is called. The kernel still
-    /// accepts connections for it.
+    /// After this method returns, the server does nothing until `resume`, `kill` or `restart` is called. The kernel
+    /// still accepts connections on its behalf.
     /// - Throws: `notRunning`.
     public func pause() throws {
         guard let (process, _) = running, process.stopExecution() else { throw notRunning("pause") }
@@ -27,33 +28,34 @@ extension TestServer {
         guard let (process, _) = running, process.send(.resume) else { throw notRunning("resume") }
     }
 
-    /// Ends the server in an orderly way, with SIGTERM, and with SIGKILL if it has not ended 5 seconds later.
+    /// Stops the server gracefully with SIGTERM, followed by SIGKILL if it has not exited after 5 seconds.
     ///
-    /// Returns when the process is gone, also in a cancelled task. Does nothing if no process runs. `restart` can start
-    /// the server again.
+    /// Returns once the process has exited, even if the task is cancelled. Does nothing if the server is not running.
+    /// Call `restart` to start the server again.
     public func stop() async {
         guard let (process, exit) = running else { return }
-        // Runs in a task of its own, so that a cancelled caller does not cut short the time for an orderly end.
+        // Use a detached task, so that cancelling the caller does not shorten the grace period.
         await Task.detached {
             process.send(.terminate)
-            // A paused process would not handle the first signal.
+            // Resume the process in case it is paused, or it would not handle SIGTERM.
             process.send(.resume)
-            let impatience = Task {
+            let killTimer = Task {
                 try await Task.sleep(for: .seconds(5))
                 process.send(.kill)
             }
             _ = await exit.value
-            impatience.cancel()
+            killTimer.cancel()
         }.value
     }
 
-    /// Restarts the server with the same port and data, killing it first if it still runs.
+    /// Restarts the server with the same port and data, killing it first if it is still running.
     ///
-    /// Returns when the server serves. A member of an ensemble serves once it is part of a quorum.
+    /// Returns once the server is serving requests. An ensemble member does so only after it has joined a quorum.
     ///
-    /// - Throws: `busy` if another restart is under way, `notRunning` after the end of `with`, `exitedEarly`,
-    ///   `notReady`, `addressInUse`, `directoryUnusable` or `spawnFailed` if the server does not come up, and
-    ///   `CancellationError`. After any of the last six, no server runs.
+    /// - Throws: `busy` if another restart is in progress, or `notRunning` if `with` has already returned. If the
+    ///   server fails to start, throws `exitedEarly`, `notReady`, `addressInUse`, `directoryUnusable` or `spawnFailed`.
+    ///   Throws `CancellationError` if the task is cancelled. After a failed or cancelled start, the server is not
+    ///   running.
     public func restart() async throws {
         if let (process, exit) = running {
             process.send(.kill)
@@ -63,7 +65,7 @@ extension TestServer {
             switch lifecycle {
             case .down: lifecycle = .launching
             case .up(let process, _) where process.hasEnded: lifecycle = .launching
-            case .launching, .up: throw TestKitError(.busy, "Another restart of \(self.name) is under way.")
+            case .launching, .up: throw TestKitError(.busy, "Another restart of \(self.name) is in progress.")
             case .over: throw notRunning("restart")
             }
         }
@@ -75,13 +77,13 @@ extension TestServer {
             lifecycle.withLock { if case .launching = $0 { $0 = .down } }
             throw error
         }
-        let isWanted = lifecycle.withLock { lifecycle in
+        let isStillLaunching = lifecycle.withLock { lifecycle in
             guard case .launching = lifecycle else { return false }
             lifecycle = .up(process, exit: exit)
             return true
         }
         do {
-            guard isWanted else { throw notRunning("restart") }
+            guard isStillLaunching else { throw notRunning("restart") }
             try await untilServing(process, exit)
         } catch {
             process.send(.kill)
@@ -90,7 +92,8 @@ extension TestServer {
         }
     }
 
-    /// Kills the server and refuses every later restart. Returns when the process is gone, also in a cancelled task.
+    /// Kills the server and rejects all later restarts. Returns once the process has exited, even if the task is
+    /// cancelled.
     func killForGood() async {
         let last = lifecycle.withLock { lifecycle in
             defer { lifecycle = .over }
@@ -108,7 +111,7 @@ extension TestServer {
         }
     }
 
-    /// Whether the process was launched and has not ended. A paused process counts as running.
+    /// Whether the process has been launched and has not exited. A paused process counts as running.
     var isRunning: Bool {
         running.map { !$0.process.hasEnded } ?? false
     }

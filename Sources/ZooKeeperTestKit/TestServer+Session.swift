@@ -1,13 +1,14 @@
 public import ZooKeeper
 
 extension TestServer {
-    /// Ends the current session of `client` at the server, as if the ensemble had heard nothing from the client for the
-    /// session timeout.
+    /// Expires the current session of `client`, as if the ensemble had received nothing from it for the whole session
+    /// timeout.
     ///
-    /// The client learns of the expiry by reconnecting, and this method waits for that, for at most a session timeout.
-    /// When it returns, the client's leases are lost and the bodies that run under them have been cancelled.
+    /// The client learns of the expiry when it reconnects, and this method waits up to one session timeout for that to
+    /// happen. By the time it returns, the client's leases are lost and the bodies running under them have been
+    /// cancelled.
     ///
-    /// - Throws: `ZooKeeperError` if the client has no session at the moment.
+    /// - Throws: `ZooKeeperError` if the client currently has no session.
     public func expireSession(of client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await client.expireSession()
     }

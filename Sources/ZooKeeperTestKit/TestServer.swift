@@ -9,9 +9,9 @@ import ZooKeeper
 /// }
 /// ```
 ///
-/// The server listens on a free port of 127.0.0.1, which is reserved for it as long as this object exists. The server
-/// is ended and its directory removed in every case: when the body returns or throws, when the task is cancelled, and
-/// also when this process is interrupted or killed.
+/// The server listens on a free port on 127.0.0.1, which stays reserved as long as this object exists. The server is
+/// always shut down and its directory removed: when the body returns or throws, when the task is cancelled, and even
+/// when this process is interrupted or killed.
 ///
 /// All methods may be called from any task.
 public final class TestServer: Sendable {
@@ -25,13 +25,13 @@ public final class TestServer: Sendable {
     let configuration: Configuration
     let files: ServerFiles
     let lifecycle = Locked(Lifecycle.down)
-    /// The server's membership in an ensemble; `nil` for a standalone server.
+    /// The server's ensemble membership, or `nil` for a standalone server.
     let membership: QuorumMembership?
     private let installation: ServerInstallation
     private let reservation: PortReservation
     private let guardian: Guardian
 
-    /// Prepares the directory and the port, without starting the server. `end` removes them.
+    /// Prepares the directory and the port without starting the server. Call `end` to clean up.
     init(
         _ configuration: Configuration,
         _ membership: QuorumMembership? = nil,
@@ -46,33 +46,33 @@ public final class TestServer: Sendable {
         guardian = try await Guardian.start(directory: files.directory)
     }
 
-    /// The address for clients, such as `127.0.0.1:12345`. It stays the same when the server restarts.
+    /// The connect string for clients, such as `127.0.0.1:12345`. It does not change when the server restarts.
     public var connectString: String { "127.0.0.1:\(port)" }
-    /// The port for clients. It stays the same when the server restarts.
+    /// The client port. It does not change when the server restarts.
     public var port: Int { reservation.port }
-    /// The number of the member in its ensemble, from 1 (ZooKeeper's `myid`), or `nil` for a standalone server.
+    /// The server's member number (ZooKeeper's `myid`), starting from 1, or `nil` for a standalone server.
     public var memberNumber: Int? { membership?.number }
-    /// The path of the server's own directory, which is removed when the server ends for good.
+    /// The path of the server's directory, which is removed when the server is permanently shut down.
     public var directory: String { files.directory }
-    /// The server's unit of time.
+    /// The length of a server tick.
     public var tickTime: Duration { configuration.tickTime }
-    /// The last 30 lines of the server's log; empty if there is none.
+    /// The last 30 lines of the server's log, or an empty string if there is no log.
     public var logTail: String { files.logTail() }
 
-    /// Starts a server, runs `body` with it, and ends it in any case.
+    /// Starts a server, runs `body` with it, and always shuts the server down afterwards.
     ///
-    /// When this returns or throws, the server has ended and its directory is gone. Cancelling the task stops a start
-    /// that is under way. Once `body` runs, it has to handle cancellation itself.
+    /// By the time this method returns or throws, the server has exited and its directory has been removed. Cancelling
+    /// the task aborts a startup that is in progress. Once `body` is running, it must handle cancellation itself.
     ///
     /// - Parameters:
-    ///   - configuration: How the server is set up.
+    ///   - configuration: The server configuration.
     ///   - isolation: The actor on which `body` runs.
-    ///   - body: The work with the server. Do not use the server after it returns.
-    /// - Returns: What `body` returns.
-    /// - Throws: What `body` throws. `TestKitError` if the server cannot be started: `javaMissing`, `jarsMissing`,
-    ///   `invalidConfiguration`, `directoryUnusable`, `noFreePort`, `addressInUse`, `spawnFailed`, `exitedEarly`,
-    ///   `notReady`; and `leftBehind` if the directory cannot be removed. `CancellationError` if the task is cancelled
-    ///   before the server serves.
+    ///   - body: The closure that uses the server. Do not use the server after it returns.
+    /// - Returns: The value returned by `body`.
+    /// - Throws: Any error thrown by `body`. If the server cannot be started, a `TestKitError` with the code
+    ///   `javaMissing`, `jarsMissing`, `invalidConfiguration`, `directoryUnusable`, `noFreePort`, `addressInUse`,
+    ///   `spawnFailed`, `exitedEarly` or `notReady`. If the directory cannot be removed, a `TestKitError` with the code
+    ///   `leftBehind`. If the task is cancelled before the server is ready, `CancellationError`.
     public static func with<R>(
         _ configuration: Configuration = .init(),
         isolation: isolated (any Actor)? = #isolation,
@@ -81,7 +81,7 @@ public final class TestServer: Sendable {
         try await with(configuration, environment: EnvironmentVariables.current(), isolation: isolation, body)
     }
 
-    /// Does the same with another environment, so that the kit's own tests can choose one.
+    /// Runs `body` with a server that uses a custom environment. Used by the test kit's own tests.
     static func with<R>(
         _ configuration: Configuration,
         environment: [String: String],
@@ -92,20 +92,20 @@ public final class TestServer: Sendable {
         return try await server.ending(after: body)
     }
 
-    /// Ends the server for good and removes its directory, also in a cancelled task.
+    /// Permanently shuts down the server and removes its directory, even if the task is cancelled.
     func end() async throws(TestKitError) {
-        // Does not call `stop`, since an orderly end takes the JVM a third of a second, and nobody needs the data.
+        // Kill instead of calling `stop`: a graceful JVM shutdown takes a third of a second, and the data is discarded.
         await killForGood()
         await guardian.finish()
         if files.directoryExists || files.isBeingRemoved {
             await Guardian.sweep(directory: directory)
         }
         if files.directoryExists || files.isBeingRemoved {
-            throw TestKitError(.leftBehind, "Could not remove \(directory); remove it by hand.")
+            throw TestKitError(.leftBehind, "Could not remove \(directory); remove it manually.")
         }
     }
 
-    /// Writes the settings and starts the process.
+    /// Writes the configuration files and starts the process.
     func launch() async throws(TestKitError) -> (process: ServerProcess, exit: Task<String, Never>) {
         let settings = ServerSettings(configuration, membership, port: port, dataDirectory: files.data)
         if let membership { try files.write(memberNumber: membership.number) }

@@ -1,18 +1,18 @@
 import Subprocess
 
-/// A shell that outlives this process for a moment and cleans up after it.
+/// A watchdog shell process that briefly outlives this process in order to clean up after it.
 ///
-/// It creates a server's directory. When this process calls ``finish()`` or dies, it kills the server that is recorded
-/// there and removes the directory. It runs in a session of its own, so that a Ctrl-C in the terminal does not reach
-/// it.
+/// The guardian creates a server's directory. When this process calls ``finish()`` or dies, the guardian kills the
+/// server whose PID is recorded in that directory and then removes the directory. It runs in its own session, so Ctrl-C
+/// in the terminal does not reach it.
 final class Guardian: Sendable {
     let directory: String
-    private let hold: AsyncStream<Void>.Continuation
+    private let keepAlive: AsyncStream<Void>.Continuation
     private let end: Task<Void, Never>
 
-    private init(directory: String, hold: AsyncStream<Void>.Continuation, end: Task<Void, Never>) {
+    private init(directory: String, keepAlive: AsyncStream<Void>.Continuation, end: Task<Void, Never>) {
         self.directory = directory
-        self.hold = hold
+        self.keepAlive = keepAlive
         self.end = end
     }
 
@@ -20,10 +20,10 @@ final class Guardian: Sendable {
     ///
     /// - Throws: `directoryUnusable` or `spawnFailed`. After an error, nothing is left behind.
     static func start(directory: String) async throws(TestKitError) -> Guardian {
-        let (held, hold) = AsyncStream<Void>.makeStream()
+        let (keepAliveStream, keepAlive) = AsyncStream<Void>.makeStream()
         let (readiness, ready) = AsyncStream<Void>.makeStream()
-        // Runs in a task of its own: Subprocess ends a child whose task is cancelled, and this child has to outlive
-        // everything else.
+        // Use a detached task, because Subprocess terminates a child when its task is cancelled, and this child must
+        // outlive everything else.
         let failure = Task.detached { () -> TestKitError? in
             defer { ready.finish() }
             do {
@@ -43,39 +43,41 @@ final class Guardian: Sendable {
                     }
                     ready.finish()
                     guard hasDirectory else { return }
-                    // The shell's input ends when this closure returns.
-                    for await _ in held {}
+                    // The shell's standard input is closed when this closure returns.
+                    for await _ in keepAliveStream {}
                 }
                 guard !result.terminationStatus.isSuccess else { return nil }
                 let reason = result.standardError.trimmed
                 return TestKitError(
                     .directoryUnusable,
-                    "Could not create the server's directory \(directory): \(reason). Set TMPDIR to use another place."
+                    "Could not create the server's directory \(directory): \(reason). Set TMPDIR to a writable directory."
                 )
             } catch {
                 return TestKitError(
                     .spawnFailed,
-                    "Could not run sh, which guards the server's directory: \(error)."
+                    "Could not run sh to start the clean-up watchdog for the server's directory: \(error)."
                 )
             }
         }
         let end = Task.detached { _ = await failure.value }
         let isReady = await Task.detached { await readiness.first { true } != nil }.value
         if isReady {
-            return Guardian(directory: directory, hold: hold, end: end)
+            return Guardian(directory: directory, keepAlive: keepAlive, end: end)
         }
-        hold.finish()
+        keepAlive.finish()
         throw await failure.value
-            ?? TestKitError(.spawnFailed, "The guardian of \(directory) ended at once, without an error message.")
+            ?? TestKitError(
+                .spawnFailed, "The clean-up watchdog for \(directory) exited immediately with no error message.")
     }
 
-    /// Makes the guardian kill a server that still runs, remove the directory and end. Returns when it has ended.
+    /// Makes the guardian kill the server if it is still running and remove the directory. Returns once the guardian
+    /// has exited.
     func finish() async {
-        hold.finish()
+        keepAlive.finish()
         await end.value
     }
 
-    /// Cleans up with a new shell, for a guardian that was itself killed.
+    /// Runs the clean-up in a new shell, for use when the guardian itself has been killed.
     static func sweep(directory: String) async {
         await Task.detached {
             _ = try? await run(
@@ -89,7 +91,7 @@ final class Guardian: Sendable {
 }
 
 extension PlatformOptions {
-    /// Options for a child process in a session of its own, which does not receive the signals that a terminal or a
+    /// Options that start a child process in its own session, so that it does not receive signals that a terminal or
     /// shell sends to this process's group.
     static var ownSession: PlatformOptions {
         var options = PlatformOptions()
@@ -99,7 +101,7 @@ extension PlatformOptions {
 }
 
 extension String {
-    /// The string without white space at either end.
+    /// The string without leading or trailing whitespace.
     var trimmed: String {
         let front = drop(while: \.isWhitespace)
         guard let last = front.lastIndex(where: { !$0.isWhitespace }) else { return "" }

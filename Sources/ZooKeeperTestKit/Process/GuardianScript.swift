@@ -1,8 +1,8 @@
 /// The scripts that a ``Guardian`` runs. `$1` is the directory that it guards.
 enum GuardianScript {
-    /// Creates the directory, reports that on standard output, waits for the end of standard input and cleans up.
+    /// Creates the directory, prints `ready`, waits for end-of-file on standard input, and then cleans up.
     ///
-    /// Standard input ends when the owning process closes the pipe or dies, whatever the signal.
+    /// Standard input reaches end-of-file when the owning process closes the pipe or dies from any signal.
     static let guarding = """
         trap '' HUP INT QUIT TERM PIPE
         directory=$1
@@ -10,21 +10,21 @@ enum GuardianScript {
         echo ready
         exec >/dev/null 2>&1
         while read -r line; do :; done
-        \(cleaning)
+        \(cleanUpCommands)
         """
 
-    /// Cleans up only, in case a guardian was killed.
+    /// Only cleans up. Used when a guardian has been killed.
     static let sweeping = """
         trap '' HUP INT QUIT TERM PIPE
         directory=$1
-        \(cleaning)
+        \(cleanUpCommands)
         """
 
-    // The rename comes first. A launch writes its process ID and then checks that the directory still has its name. So
-    // either the launch notices the rename and gives up, or the loop below finds the ID. The working directory shows
-    // that the ID has not been reused for another process in the meantime. A server that was just starting may create
-    // the directory anew before it is killed.
-    private static let cleaning = """
+    // The directory is renamed first to avoid a race with the launcher, which writes its PID and then checks that the
+    // directory still has its original name. Either the launcher notices the rename and aborts, or the loop below finds
+    // the PID. Comparing the working directory confirms that the PID has not been reused by another process. A server
+    // that was still starting may recreate the original directory before it is killed, so both names are removed.
+    private static let cleanUpCommands = """
         gone=$directory.gone
         [ -e "$directory" ] || directory=$gone
         mv -- "$directory" "$gone" 2>/dev/null || gone=$directory

@@ -5,23 +5,22 @@ import ZooKeeper
 
 /// One run of a server, from its launch to its exit.
 final class ServerProcess: Sendable {
-    /// The state of the process. A signal may be sent only while it is running, when its process ID is certainly its
-    /// own.
+    /// The state of the process. Signals may be sent only in the `running` state, when the PID cannot have been reused.
     private enum Phase {
         case launching
         case running(pid_t)
         case ended
     }
 
-    // Every signal is sent under this lock, and the process is reaped only after `ended` was set under it. So a signal
-    // can never reach another process that was given the same ID.
+    // Every signal is sent while holding this lock, and the process is reaped only after `ended` has been set under the
+    // same lock. A signal therefore never reaches another process that has reused the PID.
     private let phase = Locked(Phase.launching)
 
-    /// Launches the command in the directory of `files`, and records its process ID for the guardian before it becomes
-    /// a server.
+    /// Launches the command in the directory of `files`. The child records its PID for the guardian before it executes
+    /// the server.
     ///
-    /// Returns when the child process runs. Cancellation does not interrupt this.
-    /// - Returns: The process, and a task that ends with it, whose value says how it ended.
+    /// Returns once the child process is running. Cancellation does not interrupt this.
+    /// - Returns: The process, and a task that completes when the process exits and describes its exit status.
     /// - Throws: `spawnFailed`.
     static func launch(
         _ command: JavaCommand,
@@ -29,25 +28,25 @@ final class ServerProcess: Sendable {
     ) async throws(TestKitError) -> (process: ServerProcess, exit: Task<String, Never>) {
         let process = ServerProcess()
         let (starts, started) = AsyncStream<Void>.makeStream()
-        // Runs in a task of its own: Subprocess ends a child whose task is cancelled, and only `TestServer` may end
-        // this one.
+        // Use a detached task, because Subprocess terminates a child when its task is cancelled, and only `TestServer`
+        // may terminate this one.
         let exit = Task.detached {
             defer { started.finish() }
             return await process.run(command, files: files) { started.yield() }
         }
         let isStarted = await Task.detached { await starts.first { true } != nil }.value
         guard isStarted else {
-            throw TestKitError(.spawnFailed, "Could not run sh, which launches the server: \(await exit.value).")
+            throw TestKitError(.spawnFailed, "Could not run sh to launch the server: \(await exit.value).")
         }
         return (process, exit)
     }
 
-    /// Whether the process is known to have ended.
+    /// Whether the process is known to have exited.
     var hasEnded: Bool {
         phase.withLock { if case .ended = $0 { true } else { false } }
     }
 
-    /// Sends a signal. Returns false if the process has ended.
+    /// Sends a signal. Returns `false` if the process has exited.
     @discardableResult
     func send(_ signal: Signal) -> Bool {
         phase.withLock { phase in
@@ -56,8 +55,8 @@ final class ServerProcess: Sendable {
         }
     }
 
-    /// Sends SIGSTOP and waits until every thread has stopped, which takes a moment. Returns false if the process has
-    /// ended.
+    /// Sends SIGSTOP and waits until every thread has stopped, which takes a moment. Returns `false` if the process has
+    /// exited.
     func stopExecution() -> Bool {
         phase.withLock { phase in
             guard case .running(let pid) = phase, Glibc.kill(pid, SIGSTOP) == 0 else { return false }
@@ -71,9 +70,9 @@ final class ServerProcess: Sendable {
         }
     }
 
-    // Before the server starts, its process ID must be on disk, and the directory must still have its name; see
-    // `GuardianScript`. Descriptor 3 is the server's lifeline: no other process has that pipe, so it ends when the
-    // server does.
+    // Before the server starts, its PID must be on disk and the directory must not have been renamed; see
+    // `GuardianScript`. File descriptor 3 is used to detect the server's exit: no other process holds that end of the
+    // pipe, so it closes when the server exits.
     private static let launcher = """
         cd -- "$1" && echo $$ >"$1/server.pid" && [ -e "$1/server.pid" ] && shift && exec "$@" 3>&1 >>server.log 2>&1
         """
@@ -96,13 +95,13 @@ final class ServerProcess: Sendable {
                 let pid = execution.processIdentifier.value
                 phase.withLock { $0 = .running(pid) }
                 onStart()
-                // An error here means that the process has ended already.
+                // An error here means that the process has already exited.
                 do {
                     for try await _ in execution.standardOutput {}
                 } catch {}
                 phase.withLock { phase in
-                    // This does nothing to a dead process. Should the lifeline ever break earlier, it makes sure that
-                    // the server ends, too.
+                    // This has no effect on a process that has exited. If the pipe ever closes early, it ensures that
+                    // the server exits too.
                     Glibc.kill(pid, SIGKILL)
                     phase = .ended
                 }

@@ -1,8 +1,8 @@
 import Glibc
 
-/// The environment variables that the kit reads.
+/// The environment variables that the test kit reads.
 enum EnvironmentVariables {
-    /// Returns their values, without those that are unset or empty.
+    /// Returns their values, omitting variables that are unset or empty.
     static func current() -> [String: String] {
         var values: [String: String] = [:]
         for name in ["ZOOKEEPER_JAVA", "JAVA_HOME", "ZOOKEEPER_CLASSPATH", "PATH", "TMPDIR"] {

@@ -1,11 +1,10 @@
 import Glibc
 
-/// The questions about files that the search for an installation asks. This is a value, so that tests can provide the
-/// answers.
+/// The file system operations used to locate an installation. They are closures so that tests can stub them.
 struct FileQueries: Sendable {
     var exists: @Sendable (_ path: String) -> Bool
     var isExecutable: @Sendable (_ path: String) -> Bool
-    /// The directory that relative paths start from.
+    /// The directory against which relative paths are resolved.
     var currentDirectory: @Sendable () -> String = {
         guard let path = getcwd(nil, 0) else { return "." }
         defer { free(path) }
@@ -16,7 +15,7 @@ struct FileQueries: Sendable {
         path.hasPrefix("/") ? path : currentDirectory() + "/" + path
     }
 
-    /// Answers from the file system of this machine.
+    /// Queries the real file system.
     static let real = FileQueries(
         exists: { access($0, F_OK) == 0 },
         isExecutable: { path in

@@ -1,38 +1,38 @@
 import ZooKeeper
 
-/// The command line of one server.
+/// The command line that starts a server.
 struct JavaCommand: Sendable, Equatable {
     /// The executable and its arguments.
     let words: [String]
 
-    /// - Parameter archive: The path of an archive of classes; see ``ClassArchives``.
+    /// - Parameter archive: The path of a class data sharing archive; see ``ClassArchives``.
     init(
         _ installation: ServerInstallation, _ configuration: TestServer.Configuration, files: ServerFiles,
         archive: String? = nil
     ) {
         let options = [
-            // A test server runs for seconds. The second compiler and parallel collectors would only cost time.
+            // A test server runs for only seconds, so the C2 compiler and parallel collectors would just waste time.
             "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx256m",
-            // Whatever the JVM writes goes into the server's own directory, which is removed at the end.
+            // Keep all files that the JVM writes in the server's directory, which is removed afterwards.
             "-XX:-UsePerfData", "-Djava.io.tmpdir=\(files.directory)", "-XX:ErrorFile=\(files.directory)/jvm-error.log",
-            // The interval of the container check is a system property. `zoo.cfg` has no key for it.
+            // The container check interval is a system property; `zoo.cfg` has no key for it.
             "-Dznode.container.checkIntervalMs=\(configuration.containerCheckInterval.milliseconds)",
             "-Dorg.slf4j.simpleLogger.showDateTime=true",
             "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
             "-Dorg.slf4j.simpleLogger.showShortLogName=true",
-            // Log4j reports only errors by default, and logback several lines for each request.
+            // By default, Log4j logs only errors, while logback logs several lines per request.
             "-Dlog4j2.level=INFO", "-Dlogback.configurationFile=\(files.logging)",
         ]
-        // The JVM does not accept two collectors, whatever their order.
-        let namesCollector = configuration.jvmOptions.contains { $0.hasPrefix("-XX:+Use") && $0.hasSuffix("GC") }
-        let collector = namesCollector ? [] : ["-XX:+UseSerialGC"]
+        // The JVM rejects a command line that selects two garbage collectors, regardless of their order.
+        let specifiesCollector = configuration.jvmOptions.contains { $0.hasPrefix("-XX:+Use") && $0.hasSuffix("GC") }
+        let collector = specifiesCollector ? [] : ["-XX:+UseSerialGC"]
         words =
             [installation.java] + collector + options + (archive.map { ["-XX:SharedArchiveFile=\($0)"] } ?? [])
             + configuration.jvmOptions
             + ["-cp", installation.classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", files.settings]
     }
 
-    /// The settings of logback: the log on standard output, without the lines for each request.
+    /// The logback configuration, which logs to standard output and omits the per-request lines.
     static let logback = """
         <configuration>
           <appender name="console" class="ch.qos.logback.core.ConsoleAppender">

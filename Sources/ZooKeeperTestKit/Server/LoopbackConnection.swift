@@ -1,18 +1,18 @@
 import ZooKeeper
 import Glibc
 
-/// A TCP connection to a port of 127.0.0.1, on which every wait has a deadline.
+/// A TCP connection to a port on 127.0.0.1. Every blocking operation takes a deadline.
 final class LoopbackConnection: Sendable {
     private let port: Int
-    // Closed only in `deinit`, so that nobody who has a reference to this object can use a descriptor that was reused.
+    // Closed only in `deinit`, so code that holds a reference to this object never uses a recycled descriptor.
     private let descriptor: Int32
 
-    /// Starts to connect. The first `send` waits for the result.
+    /// Starts connecting without blocking. The first `send` waits for the connection to complete.
     init(port: Int) throws(TestKitError) {
         self.port = port
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
         descriptor = socket(AF_INET, kind, 0)
-        guard descriptor >= 0 else { throw failure("no socket: " + Self.reason(errno)) }
+        guard descriptor >= 0 else { throw failure("could not create a socket: " + Self.reason(errno)) }
         let address = LoopbackAddress(port: in_port_t(truncatingIfNeeded: port))
         guard address.withSocketAddress({ connect(descriptor, $0, $1) }) == 0 || errno == EINPROGRESS else {
             throw failure(Self.reason(errno))
@@ -23,7 +23,7 @@ final class LoopbackConnection: Sendable {
         if descriptor >= 0 { close(descriptor) }
     }
 
-    /// Ends every wait on this connection at once.
+    /// Immediately interrupts every operation that is waiting on this connection.
     func abort() {
         shutdown(descriptor, Int32(SHUT_RDWR))
     }
@@ -57,11 +57,11 @@ final class LoopbackConnection: Sendable {
 
     private func wait(for events: Int16, until deadline: ContinuousClock.Instant) throws(TestKitError) {
         while true {
-            let left = deadline - .now
-            guard left > .zero else { throw failure("no answer in time") }
+            let remaining = deadline - .now
+            guard remaining > .zero else { throw failure("timed out waiting for a response") }
             var entry = pollfd(fd: descriptor, events: events, revents: 0)
-            // Adds a millisecond, so that the wait is never shorter than requested.
-            let count = poll(&entry, 1, Int32(clamping: left.bounded.milliseconds + 1))
+            // Round up by a millisecond so that the wait is never shorter than requested.
+            let count = poll(&entry, 1, Int32(clamping: remaining.bounded.milliseconds + 1))
             if count > 0 { return }
             if count < 0, errno != EINTR { throw failure(Self.reason(errno)) }
         }

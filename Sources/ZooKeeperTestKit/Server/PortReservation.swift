@@ -1,12 +1,12 @@
 import Glibc
 
-/// A TCP port on 127.0.0.1 that is reserved for one server as long as this object exists, even while the server is
-/// down.
+/// Reserves a TCP port on 127.0.0.1 for one server. The reservation lasts as long as this object, even while the server
+/// is down.
 ///
 /// The port is held by a socket that is bound but never listens. No other reservation can bind the port, and the kernel
-/// does not use it for outgoing connections. The server can bind it, since it does so with `SO_REUSEADDR`, as every
-/// Java server socket does, and the reservation allows that after its own bind. Connections to the port are refused
-/// until the server listens.
+/// does not use it for outgoing connections. The server can still bind it, because every Java server socket sets
+/// `SO_REUSEADDR` and the reservation enables that option after its own bind. Connections to the port are refused until
+/// the server starts listening.
 package final class PortReservation: Sendable {
     package let port: Int
     private let descriptor: Int32
@@ -29,7 +29,8 @@ package final class PortReservation: Sendable {
                 return reservation
             }
         }
-        throw TestKitError(.noFreePort, "No free TCP port on 127.0.0.1 among 300 candidates from \(candidates).")
+        throw TestKitError(
+            .noFreePort, "Could not find a free TCP port on 127.0.0.1 after trying 300 ports in \(candidates).")
     }
 
     /// Reserves this port, or returns `nil` if it is taken.
@@ -38,8 +39,7 @@ package final class PortReservation: Sendable {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return nil }
         let bound = LoopbackAddress(port: number).withSocketAddress { bind(descriptor, $0, $1) }
-        // The option is set only after the bind. With it, the bind would also succeed for a port that is reserved
-        // already.
+        // Set `SO_REUSEADDR` only after binding. Otherwise the bind would succeed even for an already reserved port.
         guard bound == 0, Self.allowReuse(of: descriptor) else {
             close(descriptor)
             return nil
@@ -48,9 +48,9 @@ package final class PortReservation: Sendable {
         self.descriptor = descriptor
     }
 
-    /// Returns a socket that listens on the port, for a server in this process. The caller has to close it, after
-    /// ``stop(_:)``.
-    /// - Returns: `nil` if another socket listens there.
+    /// Returns a socket that listens on the port, for a server running in this process. The caller must call
+    /// ``stop(_:)`` and then close the socket.
+    /// - Returns: `nil` if another socket is already listening on the port.
     package func listen(backlog: Int32) -> Int32? {
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
         let listener = socket(AF_INET, kind, 0)
@@ -66,9 +66,9 @@ package final class PortReservation: Sendable {
         return listener
     }
 
-    /// Makes a listening socket refuse connections. Closing the socket is not enough: a child process that is just
-    /// being started has a copy of it until its program begins, and the kernel would accept clients that never get an
-    /// answer.
+    /// Makes a listening socket refuse connections. Closing the socket is not enough, because a child process that is
+    /// being spawned holds a copy of it until `exec`. The kernel would keep accepting clients that never get a
+    /// response.
     package static func stop(_ listener: Int32) {
         shutdown(listener, Int32(SHUT_RDWR))
     }
@@ -78,25 +78,24 @@ package final class PortReservation: Sendable {
         return setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout.size(ofValue: on))) == 0
     }
 
-    /// Returns the ports to choose from, which exclude well-known ports and those that the kernel uses for outgoing
-    /// connections.
+    /// Returns the range of ports to choose from, avoiding well-known ports and the kernel's ephemeral port range.
     static func candidates(outside ephemeral: ClosedRange<Int>) -> ClosedRange<Int> {
         let below = 10_000...max(10_000, ephemeral.lowerBound - 1)
         let above = min(65_535, ephemeral.upperBound + 1)...65_535
         let widest = below.count >= above.count ? below : above
-        // If the kernel's range covers nearly everything, the reservation alone has to be enough.
+        // If the ephemeral range covers nearly all ports, rely on the reservation alone.
         return widest.count >= 1000 ? widest : 10_000...65_535
     }
 
     private static func ephemeralRange() -> ClosedRange<Int> {
-        let usual = 32_768...60_999
-        guard let file = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re") else { return usual }
+        let defaultRange = 32_768...60_999
+        guard let file = fopen("/proc/sys/net/ipv4/ip_local_port_range", "re") else { return defaultRange }
         defer { fclose(file) }
         var line = [CChar](repeating: 0, count: 64)
-        guard fgets(&line, Int32(line.count), file) != nil else { return usual }
+        guard fgets(&line, Int32(line.count), file) != nil else { return defaultRange }
         let text = String(decoding: line.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
         let numbers = text.split { $0.isWhitespace }.compactMap { Int($0) }
-        guard numbers.count == 2, numbers[0] <= numbers[1] else { return usual }
+        guard numbers.count == 2, numbers[0] <= numbers[1] else { return defaultRange }
         return numbers[0]...numbers[1]
     }
 }

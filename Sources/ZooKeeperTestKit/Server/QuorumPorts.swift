@@ -10,14 +10,14 @@ package struct QuorumAddress: Sendable, Equatable, CustomStringConvertible {
         self.electionPort = electionPort
     }
 
-    /// The address in the form of the server's settings.
+    /// The address in `zoo.cfg` format.
     package var description: String { "127.0.0.1:\(quorumPort):\(electionPort)" }
 }
 
-/// The ports on which the members of an ensemble listen for each other. They are reserved as long as this value exists.
+/// The ports on which ensemble members listen for each other. They stay reserved as long as this value exists.
 package struct QuorumPorts: Sendable {
-    /// Returns the address at which member `from` looks for member `to`: the `direct` one, or that of a proxy in front
-    /// of it.
+    /// Returns the address that member `from` uses to connect to member `to`: either the `direct` address or that of a
+    /// proxy in front of it.
     package typealias Route = @Sendable (_ from: Int, _ to: Int, _ direct: QuorumAddress) -> QuorumAddress
 
     private let reservations: [(quorum: PortReservation, election: PortReservation)]
@@ -33,18 +33,18 @@ package struct QuorumPorts: Sendable {
         self.route = route
     }
 
-    /// The numbers of the members.
+    /// The member numbers.
     private var members: ClosedRange<Int> { 1...reservations.count }
 
-    /// Returns the address at which member `from` looks for member `to`.
+    /// Returns the address that member `from` uses to connect to member `to`.
     func address(from: Int, to: Int) -> QuorumAddress {
         let ports = reservations[to - 1]
         let direct = QuorumAddress(quorumPort: ports.quorum.port, electionPort: ports.election.port)
-        // A member listens at the address that its settings name for itself.
+        // A member listens on the address listed for itself in its configuration, so that entry must be direct.
         return from == to ? direct : route(from, to, direct)
     }
 
-    /// Returns the settings by which the member with this number joins the ensemble.
+    /// Returns the settings that the given member needs in order to join the ensemble.
     func membership(of member: Int, _ configuration: TestEnsemble.Configuration) -> QuorumMembership {
         var settings = ["initLimit": String(configuration.initLimit), "syncLimit": String(configuration.syncLimit)]
         for other in members {
@@ -56,7 +56,7 @@ package struct QuorumPorts: Sendable {
 
 /// The membership of a server in an ensemble.
 struct QuorumMembership: Sendable, Equatable {
-    /// The number of the member, from 1, which ZooKeeper calls `myid`.
+    /// The member number, starting from 1, which ZooKeeper calls `myid`.
     let number: Int
     /// The settings that the member needs in addition to those of a standalone server.
     let settings: [String: String]

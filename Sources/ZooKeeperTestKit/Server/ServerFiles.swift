@@ -1,28 +1,27 @@
 import Glibc
 
-/// The files of one server, all in a directory of its own.
+/// The files of one server, all stored in a dedicated directory.
 struct ServerFiles: Sendable {
-    /// The directory that holds everything of this server.
+    /// The directory that contains all of the server's files.
     let directory: String
 
     var settings: String { directory + "/zoo.cfg" }
     var data: String { directory + "/data" }
     var log: String { directory + "/server.log" }
-    /// The settings of logback, for servers that log with it.
+    /// The logback configuration file, for servers that use logback.
     var logging: String { directory + "/logback.xml" }
-    /// The file with the ID of the server's process. The guardian kills the processes that are recorded in files with
-    /// this suffix.
+    /// The server's PID file. The guardian kills the process recorded in every `.pid` file in the directory.
     var processIdentifier: String { directory + "/server.pid" }
 
     /// Chooses the name of a new directory in `TMPDIR` (or `/tmp`). The guardian creates the directory.
     init(environment: [String: String]) {
         var parent = environment["TMPDIR"] ?? "/tmp"
-        // The server runs in a directory of its own.
+        // The path must be absolute, because the server has a different working directory.
         if !parent.hasPrefix("/"), let current = getcwd(nil, 0) {
             parent = String(cString: current) + "/" + parent
             free(current)
         }
-        // It also tells its directory without double slashes, by which it is recognised.
+        // The server is identified by the directory that it reports, which has no double slashes, so remove them.
         parent = parent.split(separator: "/").map { "/" + $0 }.joined()
         directory = "\(parent)/zookeeper-testkit-\(getpid())-\(String(UInt64.random(in: 0 ... .max), radix: 36))"
     }
@@ -33,13 +32,13 @@ struct ServerFiles: Sendable {
     /// Whether the guardian has started to remove the directory but has not finished.
     var isBeingRemoved: Bool { access(directory + ".gone", F_OK) == 0 }
 
-    /// Removes the record of the process, after it has ended.
+    /// Removes the PID file after the process has exited.
     func removeProcessIdentifier() {
         unlink(processIdentifier)
     }
 
-    /// Writes the number of the member to the file `myid`, where the server looks for it.
-    /// - Throws: `directoryUnusable` with the system's reason.
+    /// Writes the member number to the `myid` file, which the server reads at startup.
+    /// - Throws: `directoryUnusable`, including the system error message.
     func write(memberNumber: Int) throws(TestKitError) {
         guard mkdir(data, 0o700) == 0 || errno == EEXIST else { throw Self.failure("create", data) }
         try Self.write("\(memberNumber)\n", to: data + "/myid")
@@ -49,8 +48,8 @@ struct ServerFiles: Sendable {
         TestKitError(.directoryUnusable, "Could not \(step) \(path): \(String(cString: strerror(errno))).")
     }
 
-    /// Writes a whole file.
-    /// - Throws: `directoryUnusable` with the system's reason.
+    /// Creates or overwrites a file with the given text.
+    /// - Throws: `directoryUnusable`, including the system error message.
     static func write(_ text: String, to path: String) throws(TestKitError) {
         let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw failure("create", path) }

@@ -5,7 +5,7 @@ struct ServerInstallation: Sendable, Hashable {
     /// The value for `java -cp`.
     let classPath: String
 
-    /// How to install what is missing, as every error says.
+    /// The installation hint that every error about a missing installation includes.
     static let howToInstall = "Run `./zk-config/setup`, or `apt-get install default-jre-headless libzookeeper-java`."
 
     private static let jarDirectory = "/usr/share/java"
@@ -13,11 +13,12 @@ struct ServerInstallation: Sendable, Hashable {
     /// Searches for the installation.
     ///
     /// - Parameters:
-    ///   - environment: `ZOOKEEPER_JAVA` names the `java` executable; without it `JAVA_HOME/bin/java` and then `PATH`
-    ///     are tried. `ZOOKEEPER_CLASSPATH` replaces the jars of Debian's package `libzookeeper-java`. Both may be
-    ///     relative to the current directory.
-    ///   - files: The answers to questions about files, which tests can replace.
-    /// - Throws: `javaMissing` or `jarsMissing`, with the places looked at and the command that installs them.
+    ///   - environment: `ZOOKEEPER_JAVA` specifies the `java` executable. If it is unset, `JAVA_HOME/bin/java` is
+    ///     tried, followed by `PATH`. `ZOOKEEPER_CLASSPATH` replaces the jars from Debian's `libzookeeper-java`
+    ///     package. Both `ZOOKEEPER_` variables may be relative to the current directory.
+    ///   - files: The file system operations, which tests can stub.
+    /// - Throws: `javaMissing` or `jarsMissing`. The message lists the paths searched and the command to install what
+    ///   is missing.
     init(environment: [String: String], files: FileQueries = .real) throws(TestKitError) {
         self.java = try Self.findJava(environment, files)
         self.classPath = try Self.findClassPath(environment, files)
@@ -27,16 +28,16 @@ struct ServerInstallation: Sendable, Hashable {
         _ environment: [String: String],
         _ files: FileQueries
     ) throws(TestKitError) -> String {
-        // A wrong `ZOOKEEPER_JAVA` is an error, since using another Java would only hide the mistake.
-        if let wish = environment["ZOOKEEPER_JAVA"] {
-            guard files.isExecutable(wish) else {
+        // Treat an invalid `ZOOKEEPER_JAVA` as an error, because falling back to another Java would hide the mistake.
+        if let configured = environment["ZOOKEEPER_JAVA"] {
+            guard files.isExecutable(configured) else {
                 throw TestKitError(
                     .javaMissing,
-                    "ZOOKEEPER_JAVA is \(wish), not an executable file. Correct it or unset it. \(howToInstall)"
+                    "ZOOKEEPER_JAVA is \(configured), which is not an executable file. Fix or unset it. \(howToInstall)"
                 )
             }
-            // The path has to be absolute, since a server runs in a directory of its own.
-            return files.absolute(wish)
+            // The path must be absolute, because the server has a different working directory.
+            return files.absolute(configured)
         }
         var candidates: [String] = []
         if let home = environment["JAVA_HOME"] {
@@ -59,18 +60,18 @@ struct ServerInstallation: Sendable, Hashable {
         _ environment: [String: String],
         _ files: FileQueries
     ) throws(TestKitError) -> String {
-        if let wish = environment["ZOOKEEPER_CLASSPATH"] {
-            let entries = wish.split(separator: ":").map(String.init)
+        if let configured = environment["ZOOKEEPER_CLASSPATH"] {
+            let entries = configured.split(separator: ":").map(String.init)
             // `java` itself expands "directory/*".
             for entry in entries where !files.exists(entry.hasSuffix("/*") ? String(entry.dropLast(2)) : entry) {
                 throw TestKitError(
                     .jarsMissing,
-                    "ZOOKEEPER_CLASSPATH names \(entry), which does not exist. Correct it or unset it. \(howToInstall)"
+                    "ZOOKEEPER_CLASSPATH contains \(entry), which does not exist. Fix or unset it. \(howToInstall)"
                 )
             }
             return entries.map(files.absolute).joined(separator: ":")
         }
-        // The manifest of this jar names all others except a logging back end.
+        // This jar's manifest lists all of its dependencies except a logging backend.
         let server = jarDirectory + "/zookeeper.jar"
         guard files.exists(server) else {
             throw TestKitError(

@@ -5,7 +5,7 @@ struct ServerSettings: Sendable, Equatable {
     private var values: [String: String]
 
     /// - Parameters:
-    ///   - configuration: The settings of the test. Its `additionalSettings` override everything else.
+    ///   - configuration: The test's configuration. Its `additionalSettings` override everything else.
     ///   - membership: The server's membership in an ensemble, if any.
     ///   - port: The client port, on 127.0.0.1.
     ///   - dataDirectory: The directory for snapshots and transaction logs.
@@ -19,28 +19,28 @@ struct ServerSettings: Sendable, Equatable {
             "tickTime": String(configuration.tickTime.milliseconds),
             "dataDir": dataDirectory,
             "clientPort": String(port),
-            // The server cannot be reached from other machines.
+            // Keep the server unreachable from other machines.
             "clientPortAddress": "127.0.0.1",
             "maxClientCnxns": String(configuration.maxClientConnections),
-            // The HTTP server for administration needs a port of its own and slows down the start.
+            // The HTTP admin server would need its own port and would slow down startup.
             "admin.enableServer": "false",
             "4lw.commands.whitelist": "*",
-            // Test data need not survive a power failure, so no write waits for the disk.
+            // Test data does not need to survive a power failure, so skip fsync.
             "forceSync": "no",
             "extendedTypesEnabled": String(configuration.extendedTypes),
         ]
         values.merge(membership?.settings ?? [:]) { _, quorum in quorum }
-        values.merge(configuration.additionalSettings) { _, wish in wish }
+        values.merge(configuration.additionalSettings) { _, additional in additional }
     }
 
-    /// The content of the file: one line for each setting, sorted by name.
+    /// The file contents, with one line per setting, sorted by name.
     var text: String {
         values.sorted { $0.key < $1.key }
             .map { "\(Self.escaped($0.key))=\(Self.escaped($0.value))\n" }
             .joined()
     }
 
-    /// Java reads properties as Latin-1, with a backslash as the escape character.
+    /// Escapes text for a properties file, which Java reads as Latin-1 with backslash as the escape character.
     private static func escaped(_ text: String) -> String {
         var result = ""
         for unit in text.utf16 {

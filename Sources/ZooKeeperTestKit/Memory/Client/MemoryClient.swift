@@ -1,14 +1,14 @@
 internal import ZooKeeper
 
-/// The client's side of one session's connections: the state that the C client keeps between a `Session` and a server.
+/// The client-side connection state of one session. It stands in for the C client between a `Session` and a server.
 struct MemoryClient {
-    struct Waiting {
+    struct PendingRequest {
         var id: RequestID
         var request: ServerRequest
         var watch: WatchID?
     }
 
-    /// The news for the session, in order.
+    /// A notification to deliver to the session. Notifications are delivered in order.
     enum News {
         case link(Session.LinkChange)
         case answer(RequestID, Result<Reply, Refusal>)
@@ -16,25 +16,26 @@ struct MemoryClient {
     }
 
     let session: Session
-    /// The znode that the client sees as `/`.
+    /// The chroot: the znode that the client sees as `/`.
     let root: NodePath
     let timeout: Int64
-    /// The number of the client, which is the same for all of its sessions.
+    /// Identifies the client. All sessions of one client share this number.
     let owner: Int
-    /// The ID of the session; 0 before the first connection.
+    /// The session ID, or 0 before the first connection.
     private(set) var sessionID: Int64 = 0
     private(set) var connection: ConnectionID?
     private(set) var isConnected = false
-    /// Whether the session has expired or was refused, so that it must not connect again.
+    /// Whether the session has expired or failed to authenticate, in which case it must not reconnect.
     private(set) var isOver = false
-    /// Whether a test has asked to lose the answer to the next write.
+    /// Whether to drop the response to the next write, as requested by a test.
     var losesNextWrite = false
 
-    private var waiting: [Int: Waiting] = [:]
+    private var pendingRequests: [Int: PendingRequest] = [:]
     private var lastNumber = 0
     private var watches = ClientWatches<WatchID>()
     private var credentials: [Credential] = []
-    /// The requests that wait for the answer to a credential, in order; `nil` for a credential that is presented again.
+    /// The authentication requests that await a response, in order. A `nil` entry stands for a credential that was
+    /// resent after a reconnect.
     private var authenticating: [RequestID?] = []
     private var lastZxid: Int64 = 0
 
@@ -52,7 +53,7 @@ struct MemoryClient {
         return .connect(session: sessionID, timeout: timeout, lastZxid: lastZxid)
     }
 
-    /// Returns the packet for a request, or `nil` if it cannot be sent at the moment.
+    /// Returns the packet for a request, or `nil` if the request cannot be sent right now.
     mutating func packet(_ request: Request, _ id: RequestID) -> ClientPacket? {
         guard isConnected else { return nil }
         if case .authenticate(let credential) = request {
@@ -60,16 +61,18 @@ struct MemoryClient {
             authenticating.append(id)
             return .authenticate(credential)
         }
-        guard let whole = ServerRequest(request, below: root) else { return nil }
+        guard let serverRequest = ServerRequest(request, below: root) else { return nil }
         lastNumber += 1
-        waiting[lastNumber] = Waiting(id: id, request: whole, watch: request.watch)
-        return .request(number: lastNumber, whole)
+        pendingRequests[lastNumber] = PendingRequest(id: id, request: serverRequest, watch: request.watch)
+        return .request(number: lastNumber, serverRequest)
     }
 
     // MARK: From the server
 
-    /// - Returns: the news for the session, and the packets to send at once.
-    mutating func receive(_ packet: ServerPacket) -> (news: [News], packets: [ClientPacket]) {
+    /// Handles a packet from the server.
+    ///
+    /// - Returns: The notifications for the session, and the packets to send immediately.
+    mutating func receive(_ packet: ServerPacket) -> (notifications: [News], packets: [ClientPacket]) {
         switch packet {
         case .connected(let id, let timeout): return connected(id, timeout)
         case .expired:
@@ -77,62 +80,62 @@ struct MemoryClient {
             return (lose() + [.link(.expired)], [])
         case .closed:
             return (lose(), [])
-        case .authenticated(let isGood):
+        case .authenticated(let isAccepted):
             guard !authenticating.isEmpty else { return ([], []) }
             let id = authenticating.removeFirst()
             let result: Result<Reply, Refusal> =
-                isGood ? .success(.done) : .failure(Refusal(code: .authenticationFailed, mayBeExecuted: true))
-            isOver = isOver || !isGood
-            return ((id.map { [.answer($0, result)] } ?? []) + (isGood ? [] : [.link(.authenticationFailed)]), [])
+                isAccepted ? .success(.done) : .failure(Refusal(code: .authenticationFailed, mayBeExecuted: true))
+            isOver = isOver || !isAccepted
+            return ((id.map { [.answer($0, result)] } ?? []) + (isAccepted ? [] : [.link(.authenticationFailed)]), [])
         case .answer(let number, let zxid, let result):
             lastZxid = max(lastZxid, zxid)
-            guard let request = waiting.removeValue(forKey: number) else { return ([], []) }
+            guard let request = pendingRequests.removeValue(forKey: number) else { return ([], []) }
             if let watch = request.watch { watches.add(watch, for: request.request, result) }
             return ([.answer(request.id, result.map { $0.seen(from: root) })], [])
         case .event(let event):
-            let seen = WatchEvent(event.kind, path: event.path.seen(from: root))
-            return (watches.take(event).map { .event($0, seen) }, [])
+            let relativeEvent = WatchEvent(event.kind, path: event.path.seen(from: root))
+            return (watches.take(event).map { .event($0, relativeEvent) }, [])
         case .pong, .watchesSet:
             return ([], [])
         }
     }
 
-    private mutating func connected(_ id: Int64, _ timeout: Int64) -> (news: [News], packets: [ClientPacket]) {
+    private mutating func connected(_ id: Int64, _ timeout: Int64) -> (notifications: [News], packets: [ClientPacket]) {
         sessionID = id
         isConnected = true
         authenticating = credentials.map { _ in nil }
         var packets = credentials.map(ClientPacket.authenticate)
         if let packet = watches.packet(lastZxid: lastZxid) { packets.append(.setWatches(packet)) }
-        // An address that is reserved for documentation: no server has it.
+        // This address is reserved for documentation, so it cannot belong to a real server.
         let change = Session.LinkChange.connected(
             sessionID: id, timeout: .milliseconds(timeout), server: "192.0.2.1:2181")
         return ([.link(change)], packets)
     }
 
-    /// Returns whether a request writes, other than to prove that the session lives, as holders of locks do by
-    /// themselves.
+    /// Returns whether a pending request modifies the tree. Check-only transactions, which lock holders send
+    /// automatically as heartbeats, do not count.
     func changesTree(_ number: Int) -> Bool {
-        guard let request = waiting[number]?.request else { return false }
+        guard let request = pendingRequests[number]?.request else { return false }
         guard case .commit(let operations) = request else { return request.isWrite }
         return !operations.allSatisfy { if case .check = $0 { true } else { false } }
     }
 
-    /// Ends the connection. Returns the news: first the loss itself, then the failure of each request that waits for an
-    /// answer.
+    /// Drops the connection and returns the resulting notifications: first the disconnect, then a failure for each
+    /// pending request.
     mutating func lose() -> [News] {
         let wasConnected = isConnected
         connection = nil
         isConnected = false
-        let lost = waiting.sorted { $0.key < $1.key }.map(\.value.id) + authenticating.compactMap { $0 }
-        waiting = [:]
+        let lost = pendingRequests.sorted { $0.key < $1.key }.map(\.value.id) + authenticating.compactMap { $0 }
+        pendingRequests = [:]
         authenticating = []
-        let refusal = Refusal(code: .connectionLost, mayBeExecuted: true)
-        return (wasConnected ? [.link(.disconnected)] : []) + lost.map { .answer($0, .failure(refusal)) }
+        let error = Refusal(code: .connectionLost, mayBeExecuted: true)
+        return (wasConnected ? [.link(.disconnected)] : []) + lost.map { .answer($0, .failure(error)) }
     }
 }
 
 extension Reply {
-    /// Returns the reply with all paths as seen by a client with this root.
+    /// Returns the reply with every path made relative to the chroot.
     fileprivate func seen(from root: NodePath) -> Reply {
         switch self {
         case .created(let path, let stat): .created(path.seen(from: root), stat)

@@ -15,58 +15,58 @@ import Darwin
 /// try await ensemble.expireSession(of: client)
 /// ```
 ///
-/// Its clients are real `ZooKeeperClient`s with all their features: znodes of every mode, transactions, watches,
-/// access rights, sessions that expire. A test can cause the faults that a client has to expect from the network and
-/// the servers: ``disconnect(_:)``, ``expireSession(of:)``, ``dropNextReply(of:)``.
+/// Its clients are real `ZooKeeperClient` instances with the full feature set: every create mode, transactions,
+/// watches, ACLs and session expiry. A test can inject the network and server faults that a client must handle by
+/// calling ``disconnect(_:)``, ``expireSession(of:)`` or ``dropNextReply(of:)``.
 ///
-/// ## Where it differs from a server
+/// ## Differences from a real server
 ///
-/// Clients see the same results from random steps on a `MemoryEnsemble` and on real servers (see `ConformanceTests`,
-/// with the versions 3.8.0 and 3.9.5), except for the following:
+/// `ConformanceTests` runs the same random operations against a `MemoryEnsemble` and against real servers (versions
+/// 3.8.0 and 3.9.5). Clients see the same results, with these exceptions:
 ///
-/// - The names of children are sorted by their bytes, while a server returns them in no particular order. The ephemeral
-///   znodes of a session that ends are deleted in the same order here. Do not rely on it.
-/// - The answer to a credential arrives in the order of the requests; the C client may deliver it ahead of earlier
-///   answers.
-/// - Containers are refused in transactions with `unimplemented`, as are znodes with a time to live. With a real
-///   server, the C client would misread the answer to a container in a transaction, which can abort the process.
-/// - Watches on a znode that the client may not read report nothing, as with Debian's 3.8.0, 3.8.4 and 3.9.2; older
-///   servers report such events.
-/// - `ip` rights support IPv4 only, and every client has the address 127.0.0.1. There are no schemes from plugins, no
-///   super-users and no quotas.
-/// - Znodes with a time to live are always accepted. Servers need `extendedTypesEnabled=true`.
-/// - The size of packets and the number of connections are not limited. Servers do not slow down or throttle.
-/// - Creating the root of a client itself (`/` below `host:port/app`) in a sequential mode creates a sibling of that
-///   root, as with a server. The path that is returned, which that client cannot use, is a different one.
-/// - A client whose root was deleted together with what is above it does not create that again.
-/// - Connections are lost only if a test asks for it, and the client then reconnects at once, except after
+/// - Child names are sorted bytewise, whereas a server returns them in no particular order. The ephemeral znodes of an
+///   ended session are also deleted in that sorted order. Do not rely on either.
+/// - An authentication response arrives in request order. The C client may deliver it ahead of earlier responses.
+/// - A transaction that creates a container or a TTL znode is rejected with `unimplemented`. Against a real server, the
+///   C client would misparse the response to a container create in a transaction, which can abort the process.
+/// - A watch on a znode that the client has no permission to read never fires. This matches Debian's 3.8.0, 3.8.4 and
+///   3.9.2; older servers do deliver such events.
+/// - `ip` ACLs support IPv4 only, and every client has the address 127.0.0.1. Plugin authentication schemes,
+///   super-users and quotas are not supported.
+/// - TTL znodes are always accepted. Real servers require `extendedTypesEnabled=true`.
+/// - There is no limit on packet size or on the number of connections, and the servers never slow down or throttle.
+/// - Creating the chroot itself (`/` for a client of `host:port/app`) in a sequential mode creates a sibling of the
+///   chroot, as on a real server. The returned path differs from a real server's, but the client cannot use it in
+///   either case.
+/// - If a client's chroot is deleted along with its ancestors, the client does not recreate them.
+/// - A connection is lost only when a test injects a fault. The client then reconnects immediately, except after
 ///   ``disconnect(_:)``.
 ///
-/// All methods may be called from any task. The ensemble exists as long as there is a reference to it or to one of its
-/// clients.
+/// All methods may be called from any task. The ensemble stays alive as long as there is a reference to it or to one of
+/// its clients.
 public final class MemoryEnsemble: Sendable {
     private let runtime: MemoryRuntime
 
     /// Creates an ensemble.
     ///
     /// - Parameters:
-    ///   - tickTime: the servers' unit of time, at least 1 ms. Session timeouts are adjusted to between 2 and 20 ticks,
-    ///     and sessions expire at the end of a tick.
-    ///   - containerCheckInterval: how often empty containers and znodes past their time to live are removed. At least
-    ///     1 ms.
+    ///   - tickTime: The length of a server tick, at least 1 ms. Session timeouts are clamped to between 2 and 20
+    ///     ticks, and sessions expire on tick boundaries.
+    ///   - containerCheckInterval: How often empty containers and expired TTL znodes are deleted. At least 1 ms.
     public convenience init(
         tickTime: Duration = .milliseconds(500), containerCheckInterval: Duration = .seconds(60)
     ) {
         self.init(tickTime: tickTime, containerCheckInterval: containerCheckInterval, existsNeedsRead: false)
     }
 
-    /// Creates an ensemble that answers `exists` as chosen.
+    /// Creates an ensemble and specifies whether `exists` requires read permission.
     ///
     /// - Parameters:
-    ///   - tickTime: as for ``init(tickTime:containerCheckInterval:)``.
-    ///   - containerCheckInterval: likewise.
-    ///   - existsNeedsRead: whether `exists` throws `notAuthorized` for a znode that the client may not read, as
-    ///     servers from 3.7.3, 3.8.4 and 3.9.2 on do. Older ones, such as Debian 12's, return the `Stat` to everybody.
+    ///   - tickTime: See ``init(tickTime:containerCheckInterval:)``.
+    ///   - containerCheckInterval: See ``init(tickTime:containerCheckInterval:)``.
+    ///   - existsNeedsRead: Whether `exists` throws `notAuthorized` for a znode that the client has no permission to
+    ///     read. Servers do so starting with 3.7.3, 3.8.4 and 3.9.2. Older ones, such as Debian 12's, return the `Stat`
+    ///     to any client.
     public init(
         tickTime: Duration = .milliseconds(500), containerCheckInterval: Duration = .seconds(60),
         existsNeedsRead: Bool
@@ -78,19 +78,19 @@ public final class MemoryEnsemble: Sendable {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         configuration.startTime = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
-        // So that a client of another ensemble is not taken for one of this.
+        // Start session IDs at a random offset, so that another ensemble's client is not mistaken for one of ours.
         configuration.earlierSessions = .random(in: 0..<1 << 40)
         runtime = MemoryRuntime(configuration)
     }
 
-    /// The default configuration for clients of this ensemble, which names no real server.
+    /// The default configuration for clients of this ensemble. It does not refer to a real server.
     public static var configuration: ZooKeeperClient.Configuration { .init(servers: "memory:2181") }
 
     /// Connects a client to this ensemble. Close it as you would any other client.
     ///
-    /// - Parameter configuration: as for `ZooKeeperClient.connect(_:)`. Its hosts are ignored, but its root is used;
-    ///   ``createRoot(_:acl:)`` creates it.
-    /// - Throws: what `ZooKeeperClient.connect(_:)` throws.
+    /// - Parameter configuration: The client configuration, as for `ZooKeeperClient.connect(_:)`. Its hosts are
+    ///   ignored, but its chroot is used. Call ``createRoot(_:acl:)`` to create the chroot.
+    /// - Throws: Any error thrown by `ZooKeeperClient.connect(_:)`.
     public func connect(
         _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.configuration
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
@@ -99,10 +99,10 @@ public final class MemoryEnsemble: Sendable {
         let client = try await ZooKeeperClient.connect(configuration) {
             MemoryTransport(runtime, root: root, owner: owner)
         }
-        // An answer from memory may arrive before the client has adopted its new session.
-        let isAdopted = Promise<Void>()
-        client.whenSession { _ in isAdopted.resolve(()) }
-        await isAdopted.value()
+        // The in-memory ensemble can respond before the client has adopted its new session, so wait for that.
+        let sessionAdopted = Promise<Void>()
+        client.whenSession { _ in sessionAdopted.resolve(()) }
+        await sessionAdopted.value()
         return client
     }
 
@@ -111,26 +111,26 @@ public final class MemoryEnsemble: Sendable {
         return try NodePath(String(configuration.servers[slash...]))
     }
 
-    /// Creates the znode that `configuration` names as the root of the client, along with any missing parents, as
-    /// `ZooKeeperClient.createRoot(_:acl:)` does on real servers. An existing znode is left as it is.
+    /// Creates the chroot specified in `configuration`, along with any missing parents, as
+    /// `ZooKeeperClient.createRoot(_:acl:)` does on real servers. An existing znode is left unchanged.
     ///
     /// - Parameters:
-    ///   - configuration: the configuration whose root is created.
-    ///   - acl: the access rights on the root, if it is created. Missing parents are open to everybody.
-    /// - Throws: `ZooKeeperError`, as ``connect(_:)`` and `ZooKeeperClient.ensureExists(_:mode:acl:)` do.
+    ///   - configuration: The configuration whose chroot to create.
+    ///   - acl: The ACL for the chroot, if it has to be created. Missing parents are created with an open ACL.
+    /// - Throws: Any `ZooKeeperError` thrown by ``connect(_:)`` or `ZooKeeperClient.ensureExists(_:mode:acl:)`.
     public func createRoot(
         _ configuration: ZooKeeperClient.Configuration, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
         let root = try Self.root(of: configuration)
         guard root != .root else { return }
-        var outside = configuration
-        outside.servers = Self.configuration.servers
-        try await connect(outside).close(afterCreating: root, acl: acl)
+        var withoutChroot = configuration
+        withoutChroot.servers = Self.configuration.servers
+        try await connect(withoutChroot).close(afterCreating: root, acl: acl)
     }
 
-    /// Connects, runs `body` with the client, and closes the client in any case, as `ZooKeeperClient.with` does.
+    /// Connects a client, runs `body` with it and always closes it afterwards, like `ZooKeeperClient.with`.
     ///
-    /// - Throws: what ``connect(_:)`` throws, or what `body` throws.
+    /// - Throws: Any error thrown by ``connect(_:)`` or by `body`.
     public func with<R>(
         _ configuration: ZooKeeperClient.Configuration = MemoryEnsemble.configuration,
         isolation: isolated (any Actor)? = #isolation,
@@ -141,45 +141,45 @@ public final class MemoryEnsemble: Sendable {
 
     // MARK: Faults
 
-    /// Ends the current session of `client` at the servers, as if they had heard nothing from the client for the
-    /// session timeout.
+    /// Expires the current session of `client`, as if the servers had received nothing from it for the whole session
+    /// timeout.
     ///
-    /// When this method returns, the session's ephemeral znodes have been deleted, the client's leases are lost, and the
-    /// bodies that run under them have been cancelled. After ``disconnect(_:)``, the client learns of the expiry only in
-    /// ``reconnect(_:)``.
+    /// By the time this method returns, the session's ephemeral znodes have been deleted, the client's leases are lost,
+    /// and the bodies running under those leases have been cancelled. If the client was disconnected with
+    /// ``disconnect(_:)``, it does not learn of the expiry until ``reconnect(_:)``.
     ///
-    /// - Throws: `ZooKeeperError` with the code `sessionExpired` if the client has no session of this ensemble at the
-    ///   moment.
+    /// - Throws: `ZooKeeperError` with the code `sessionExpired` if the client currently has no session with this
+    ///   ensemble.
     public func expireSession(of client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await change("expire", client) { $0.expire($1) }
     }
 
-    /// Breaks the connection of `client` and keeps the client from connecting until ``reconnect(_:)``.
+    /// Drops the connection of `client` and prevents it from reconnecting until ``reconnect(_:)`` is called.
     ///
-    /// The session continues and expires after its session timeout. The client learns of that when it reconnects.
+    /// The session stays alive until its timeout elapses. The client learns of an expiry only when it reconnects.
     ///
-    /// - Throws: what ``expireSession(of:)`` throws.
+    /// - Throws: The same errors as ``expireSession(of:)``.
     public func disconnect(_ client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await change("disconnect", client) { $0.cutOff($1) }
     }
 
     /// Allows `client` to connect again after ``disconnect(_:)``.
     ///
-    /// - Throws: what ``expireSession(of:)`` throws.
+    /// - Throws: The same errors as ``expireSession(of:)``.
     public func reconnect(_ client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await change("reconnect", client) { $0.letConnect($1) }
     }
 
-    /// Drops the answer to the next write of `client`, unless that is a transaction of checks alone. The server
-    /// executes or refuses the write, but the connection breaks before the answer arrives. The client then reconnects
-    /// by itself.
+    /// Drops the response to the next write from `client`, not counting transactions that contain only checks. The
+    /// server executes or rejects the write, but the connection drops before the response arrives. The client then
+    /// reconnects automatically.
     ///
-    /// - Throws: what ``expireSession(of:)`` throws.
+    /// - Throws: The same errors as ``expireSession(of:)``.
     public func dropNextReply(of client: ZooKeeperClient) async throws(ZooKeeperError) {
         try await change("drop", client) { $0.loseNextWrite(of: $1) }
     }
 
-    /// Sets the servers' clock forward, or back if `change` is less than zero.
+    /// Moves the servers' wall clock forward, or backward if `change` is negative.
     package func moveClock(by change: Duration) async {
         await runtime.value { $0.moveClock(by: change.milliseconds) }
     }

@@ -2,10 +2,10 @@ import Dispatch
 import Locking
 internal import ZooKeeper
 
-/// The runtime that runs an ensemble in memory in real time, one step after the other, on a queue of its own.
+/// Runs an in-memory ensemble in real time, one step at a time, on a dedicated serial queue.
 ///
-/// The state changes under the lock. Sessions get their news afterwards, on the queue, so they may submit requests from
-/// there.
+/// Each step changes the state while holding the lock. Sessions are notified afterwards, on the queue but outside the
+/// lock, so their callbacks can submit requests.
 final class MemoryRuntime: Sendable {
     private let queue = DispatchQueue(label: "zk-memory")
     private let state: Locked<MemoryState>
@@ -15,7 +15,7 @@ final class MemoryRuntime: Sendable {
     init(_ configuration: EnsembleModel.Configuration) {
         state = Locked(MemoryState(EnsembleModel(configuration)))
         queue.async { [weak self] in self?.run { _ in } }
-        arm()
+        scheduleTimer()
     }
 
     func reserveNumber() -> Int {
@@ -25,7 +25,7 @@ final class MemoryRuntime: Sendable {
         }
     }
 
-    /// Runs `body` later, after everything that was scheduled before.
+    /// Runs `body` asynchronously, after all previously scheduled work.
     func schedule(_ body: @escaping @Sendable (inout MemoryState) -> Void) {
         queue.async { self.run(body) }
     }
@@ -35,43 +35,43 @@ final class MemoryRuntime: Sendable {
         queue.sync { run(body) }
     }
 
-    /// Runs `body` later. Returns its result once the sessions have got the resulting news.
+    /// Runs `body` asynchronously and returns its result after the resulting notifications have been delivered.
     func value<R: Sendable>(_ body: @escaping @Sendable (inout MemoryState) -> R) async -> R {
-        let (result, isTold) = (Promise<R>(), Promise<Void>())
+        let (result, notified) = (Promise<R>(), Promise<Void>())
         queue.async {
             self.run { result.resolve(body(&$0)) }
-            isTold.resolve(())
+            notified.resolve(())
         }
-        await isTold.value()
+        await notified.value()
         return await result.value()
     }
 
     private func run(_ body: @Sendable (inout MemoryState) -> Void) {
         let elapsed = (ContinuousClock.now - start).milliseconds
-        let news = state.withLock { state in
+        let notifications = state.withLock { state in
             state.pass(until: elapsed)
             body(&state)
             state.settle()
             return state.takeNews()
         }
-        for (session, news) in news {
-            switch news {
+        for (session, notification) in notifications {
+            switch notification {
             case .link(let change): session.linkChanged(change)
             case .answer(let id, let result): session.complete(id, result)
             case .event(let id, let event): session.fired(id, event.kind)
             }
         }
-        // A client reconnects after its session has been told of the loss.
-        let isWanted = state.withLock { $0.wantsConnections }
-        if isWanted { schedule { $0.connectAll() } }
+        // Reconnect in a later step, after the sessions have been notified of the connection loss.
+        let needsConnections = state.withLock { $0.wantsConnections }
+        if needsConnections { schedule { $0.connectAll() } }
     }
 
-    /// Runs the ensemble whenever something is due there, for as long as it exists.
-    private func arm() {
+    /// Schedules a step for the model's next deadline, and repeats that for as long as the runtime exists.
+    private func scheduleTimer() {
         let due = state.withLock { $0.nextDue }
         TimerThread.shared.schedule(at: start + .milliseconds(due)) { [weak self] in
             self?.schedule { _ in }
-            self?.queue.async { [weak self] in self?.arm() }
+            self?.queue.async { [weak self] in self?.scheduleTimer() }
         }
     }
 }

@@ -1,14 +1,13 @@
 internal import ZooKeeper
 
-/// The model of an ensemble and its clients, with a network on which every message arrives at once.
+/// An ensemble model and its clients, connected by a network that delivers every message immediately.
 struct MemoryState {
     private(set) var model: EnsembleModel
     private var clients: [Int: MemoryClient] = [:]
-    /// The clients that a test keeps away from the servers, by their `owner` number. That applies to all of their
-    /// sessions.
-    private var unplugged: Set<Int> = []
-    private var numbers: [ConnectionID: Int] = [:]
-    private var news: [(Session, MemoryClient.News)] = []
+    /// The `owner` clientNumbers of the clients that a test has disconnected. None of their sessions may connect.
+    private var disconnectedOwners: Set<Int> = []
+    private var clientNumbers: [ConnectionID: Int] = [:]
+    private var notifications: [(Session, MemoryClient.News)] = []
     private let startTime: Int64
 
     init(_ model: EnsembleModel) {
@@ -21,11 +20,12 @@ struct MemoryState {
     /// When the next step of the model is due, in milliseconds since the start.
     var nextDue: Int64 { model.nextDue - startTime }
 
-    /// Lets time pass. Connected clients keep sending pings in that time, even if this process runs late.
+    /// Advances the clock. Connected clients keep sending pings during the interval, so their sessions survive even if
+    /// this process falls behind.
     mutating func pass(until elapsed: Int64) {
         let end = startTime + elapsed
         while model.nextDue <= end {
-            for connection in numbers.keys { model.send(.ping, on: connection) }
+            for connection in clientNumbers.keys { model.send(.ping, on: connection) }
             settle()
             model.advance(to: model.nextDue)
             settle()
@@ -33,7 +33,7 @@ struct MemoryState {
         model.advance(to: end)
     }
 
-    /// Moves the clock that gives writes their times. This affects neither how time passes nor when sessions expire.
+    /// Shifts the wall clock used to timestamp writes. Timers and session expiry are not affected.
     mutating func moveClock(by milliseconds: Int64) {
         model.clockOffset += milliseconds
     }
@@ -45,7 +45,7 @@ struct MemoryState {
         connect(number)
     }
 
-    /// Removes a client, and closes its session if there is a connection.
+    /// Removes a client, first closing its session if it is connected.
     mutating func remove(_ number: Int) {
         guard let client = clients[number] else { return }
         if let connection = client.connection, client.isConnected {
@@ -59,8 +59,8 @@ struct MemoryState {
     mutating func submit(_ request: Request, _ id: RequestID, from number: Int) {
         guard let client = clients[number] else { return }
         guard let packet = clients[number]?.packet(request, id), let connection = client.connection else {
-            let refusal = Refusal(code: .connectionLost, mayBeExecuted: true)
-            news.append((client.session, .answer(id, .failure(refusal))))
+            let error = Refusal(code: .connectionLost, mayBeExecuted: true)
+            notifications.append((client.session, .answer(id, .failure(error))))
             return
         }
         model.send(packet, on: connection)
@@ -69,7 +69,7 @@ struct MemoryState {
     // MARK: Connections
 
     var wantsConnections: Bool {
-        clients.values.contains { $0.connection == nil && !unplugged.contains($0.owner) && !$0.isOver }
+        clients.values.contains { $0.connection == nil && !disconnectedOwners.contains($0.owner) && !$0.isOver }
     }
 
     mutating func connectAll() {
@@ -77,66 +77,66 @@ struct MemoryState {
     }
 
     private mutating func connect(_ number: Int) {
-        guard let client = clients[number], client.connection == nil, !unplugged.contains(client.owner), !client.isOver,
+        guard let client = clients[number], client.connection == nil, !disconnectedOwners.contains(client.owner),
+            !client.isOver,
             let connection = model.open(with: MemberID(0)),
             let packet = clients[number]?.connecting(over: connection)
         else { return }
-        numbers[connection] = number
+        clientNumbers[connection] = number
         model.send(packet, on: connection)
     }
 
     private mutating func forget(_ connection: ConnectionID) {
-        numbers[connection] = nil
+        clientNumbers[connection] = nil
         model.breakConnection(connection)
     }
 
-    /// Breaks the connection of a client.
-    private mutating func lose(_ number: Int) {
+    private mutating func dropConnection(_ number: Int) {
         guard let connection = clients[number]?.connection, let session = clients[number]?.session else { return }
         forget(connection)
-        news += (clients[number]?.lose() ?? []).map { (session, $0) }
+        notifications += (clients[number]?.lose() ?? []).map { (session, $0) }
     }
 
     // MARK: Messages
 
-    /// Delivers messages until none is left.
+    /// Delivers messages until none remain in flight.
     mutating func settle() {
         while let link = model.deliverable.first {
             guard let packet = model.deliver(link), case .toClient(let connection) = link,
-                let number = numbers[connection], let session = clients[number]?.session
+                let number = clientNumbers[connection], let session = clients[number]?.session
             else { continue }
             if case .answer(let request, _, _) = packet, clients[number]?.losesNextWrite == true,
                 clients[number]?.changesTree(request) == true
             {
                 clients[number]?.losesNextWrite = false
-                lose(number)
+                dropConnection(number)
                 continue
             }
-            guard let (told, packets) = clients[number]?.receive(packet) else { continue }
-            news += told.map { (session, $0) }
+            guard let (received, packets) = clients[number]?.receive(packet) else { continue }
+            notifications += received.map { (session, $0) }
             for packet in packets { model.send(packet, on: connection) }
-            if clients[number]?.connection == nil { numbers[connection] = nil }
+            if clients[number]?.connection == nil { clientNumbers[connection] = nil }
         }
     }
 
     mutating func takeNews() -> [(Session, MemoryClient.News)] {
-        defer { news = [] }
-        return news
+        defer { notifications = [] }
+        return notifications
     }
 
-    // MARK: Faults that tests cause
+    // MARK: Fault injection
 
-    /// Returns the number of the client with this session.
+    /// Returns the number of the client that owns the session.
     private func number(of session: Int64) -> Int? {
-        // Without a connection so far, a client has the ID 0.
+        // Session ID 0 means that a client has never connected, so it identifies no client.
         session == 0 ? nil : clients.first { $0.value.sessionID == session && !$0.value.isOver }?.key
     }
 
     mutating func expire(_ session: Int64) -> Bool {
         guard let number = number(of: session) else { return false }
-        // The connection breaks first, since a client that the servers do not hear from is not told about its expiry
+        // Drop the connection first. A real client that has lost contact with the servers is not notified of its expiry
         // either.
-        lose(number)
+        dropConnection(number)
         model.expire(session)
         settle()
         // Reconnecting in the same step delivers the expiry to the client before the test continues.
@@ -146,14 +146,14 @@ struct MemoryState {
 
     mutating func cutOff(_ session: Int64) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
-        unplugged.insert(owner)
-        lose(number)
+        disconnectedOwners.insert(owner)
+        dropConnection(number)
         return true
     }
 
     mutating func letConnect(_ session: Int64) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
-        unplugged.remove(owner)
+        disconnectedOwners.remove(owner)
         connect(number)
         return true
     }

@@ -1,7 +1,7 @@
 import Locking
 internal import ZooKeeper
 
-/// The transport that carries the requests of one session to an ensemble in memory.
+/// A transport that sends one session's requests to an in-memory ensemble.
 final class MemoryTransport: Transport {
     private let runtime: MemoryRuntime
     private let root: NodePath
@@ -9,8 +9,8 @@ final class MemoryTransport: Transport {
     private let number: Int
     private let isClosed = Locked(false)
 
-    /// - Parameter owner: the number of the client, which is the same for all of its sessions; 0 if no test disconnects
-    ///   it.
+    /// - Parameter owner: A number that identifies the client across all of its sessions. Use 0 if no test will
+    ///   disconnect the client.
     init(_ runtime: MemoryRuntime, root: NodePath, owner: Int = 0) {
         self.runtime = runtime
         self.root = root
@@ -24,12 +24,12 @@ final class MemoryTransport: Transport {
         runtime.schedule { $0.add(client, as: number) }
     }
 
-    /// Always `false`, which stands for "in doubt", since the state of the connection belongs to another thread.
+    /// Always `false`, meaning "unknown", because the connection state is owned by another thread.
     var hasNoConnection: Bool { false }
 
     func submit(_ request: Request, _ id: RequestID) -> Refusal? {
         if isClosed.withLock({ $0 }) { return Refusal(code: .closed, mayBeExecuted: false) }
-        if !request.isKnownToTheCClient { return Refusal(code: .unimplemented, mayBeExecuted: false) }
+        if !request.isSupportedByCClient { return Refusal(code: .unimplemented, mayBeExecuted: false) }
         let number = number
         runtime.schedule { $0.submit(request, id, from: number) }
         return nil
@@ -38,15 +38,15 @@ final class MemoryTransport: Transport {
     func close() {
         isClosed.withLock { $0 = true }
         let number = number
-        // As with a server, the session's ephemeral znodes are gone when this returns.
+        // As with a real server, the session's ephemeral znodes have been deleted by the time this returns.
         runtime.perform { $0.remove(number) }
     }
 }
 
 extension Request {
-    /// Whether the C client can make the request. In transactions, it refuses znodes with a time to live, and misreads
-    /// the answer to a container, which aborts the process.
-    fileprivate var isKnownToTheCClient: Bool {
+    /// Whether the C client supports the request. Inside a transaction, it rejects TTL znodes, and it misparses the
+    /// response to a container create, which aborts the process.
+    fileprivate var isSupportedByCClient: Bool {
         guard case .commit(let operations) = self else { return true }
         return operations.allSatisfy { operation in
             guard case .create(_, _, let mode, _) = operation else { return true }

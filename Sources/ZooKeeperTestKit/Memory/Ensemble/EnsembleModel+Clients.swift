@@ -1,14 +1,14 @@
 internal import ZooKeeper
 
 extension EnsembleModel {
-    /// Handles a packet of a client that has reached its member.
+    /// Handles a client packet that has arrived at the member.
     mutating func receive(_ packet: ClientPacket, on id: ConnectionID) {
         guard let connection = connections[id] else { return }
-        // No copy of the tree is held while the tree changes, since the whole tree would then be copied.
+        // Avoid keeping a local copy of the tree here: mutating the tree would then trigger a full copy-on-write.
         if connection.session != 0 { touch(connection.session, at: connection.member) }
         switch packet {
         case .connect(let session, let timeout, let lastZxid):
-            // A member that is behind its client would show it an earlier state.
+            // Reject a client that has seen a newer zxid than this member, because it would be served older state.
             guard lastZxid <= members[connection.member]?.tree.lastZxid ?? 0 else { return close(id) }
             connect(id, session: session, timeout: timeout)
         case .ping:
@@ -35,13 +35,13 @@ extension EnsembleModel {
         if session == 0 {
             lastSession += 1
             let bounds = 2 * configuration.tick...20 * configuration.tick
-            let agreed = min(max(timeout, bounds.lowerBound), bounds.upperBound)
+            let negotiated = min(max(timeout, bounds.lowerBound), bounds.upperBound)
             let new = Int64(member.number + 1) << 56 | lastSession
-            connections[id]?.timeout = agreed
-            forward(.openSession(timeout: agreed), of: new, number: 0, on: id)
+            connections[id]?.timeout = negotiated
+            forward(.openSession(timeout: negotiated), of: new, number: 0, on: id)
             return
         }
-        // The client has a new connection, so the old one is closed.
+        // The client has reconnected, so close its previous connection to this member.
         for (other, connection) in connections
         where other != id && connection.session == session && connection.member == member { close(other) }
         if let leader = members[member]?.leader {
@@ -52,7 +52,7 @@ extension EnsembleModel {
         }
     }
 
-    /// - Returns: the timeout of the session, or `nil` if there is no such session.
+    /// Revalidates a reconnecting session at the leader. Returns its timeout, or `nil` if there is no such session.
     mutating func revalidate(_ session: Int64, for member: MemberID) -> Int64? {
         withLeadership(of: leader(of: member)) { [now] leadership in
             guard leadership.sessions.touch(session, at: now) else { return nil }
@@ -105,7 +105,7 @@ extension EnsembleModel {
         }
     }
 
-    /// Answers the reads that have no unanswered write before them, from what the member has applied.
+    /// Responds to the reads that are not queued behind a pending write, using the state that the member has applied.
     mutating func answerReads(on id: ConnectionID) {
         while let connection = connections[id], case .read(let number, let request)? = connection.pending.first {
             guard let tree = members[connection.member]?.tree else { return }
@@ -114,25 +114,25 @@ extension EnsembleModel {
                 request, identities: connection.identities, existsNeedsRead: configuration.existsNeedsRead)
             switch result {
             case .success: members[connection.member]?.watches.add(request, for: id, found: true)
-            // A client that is refused gets no watch.
-            case .failure(let refusal) where refusal.code == .notAuthorized: break
+            // No watch is set if access is denied.
+            case .failure(let error) where error.code == .notAuthorized: break
             case .failure: members[connection.member]?.watches.add(request, for: id, found: false)
             }
             send(.answer(number: number, zxid: tree.lastZxid, result), on: id)
         }
     }
 
-    /// Answers a write or a `sync` that is done.
+    /// Sends the response to a completed write or `sync`.
     mutating func answer(_ origin: LoggedChange.Origin, zxid: Int64, _ result: Result<Reply, Refusal>) {
         let id = origin.connection
         guard case .underway(origin.number)? = connections[id]?.pending.first else { return }
         connections[id]?.pending.removeFirst()
-        if case .failure(let refusal) = result, refusal.code == .sessionMoved { return close(id) }
+        if case .failure(let error) = result, error.code == .sessionMoved { return close(id) }
         send(.answer(number: origin.number, zxid: zxid, result), on: id)
         answerReads(on: id)
     }
 
-    /// Records that a member has heard from a session.
+    /// Records that a member has received a packet from a session.
     private mutating func touch(_ session: Int64, at member: MemberID) {
         if members[member]?.leadership != nil {
             withLeadership(of: member) { [now] in _ = $0.sessions.touch(session, at: now) }

@@ -1,15 +1,15 @@
-/// Faults, and how an ensemble recovers from them.
+/// Fault injection and recovery.
 extension EnsembleModel {
     // MARK: The network between members
 
-    /// Cuts the network between two members until ``heal()``. Messages that are under way wait.
+    /// Partitions two members from each other until ``heal()``. In-flight messages are held, not dropped.
     package mutating func cut(_ one: MemberID, _ other: MemberID) {
         guard one != other else { return }
         cuts.insert([min(one, other), max(one, other)])
     }
 
-    /// Cuts a member off from all others. It continues to serve its clients until it misses the leader's pings or, as
-    /// the leader, its followers.
+    /// Partitions a member from all others. It keeps serving its clients until it times out waiting for the leader's
+    /// pings or, if it is the leader, for its followers.
     package mutating func isolate(_ member: MemberID) {
         for other in members.keys { cut(member, other) }
     }
@@ -22,7 +22,7 @@ extension EnsembleModel {
         one == other || !cuts.contains([min(one, other), max(one, other)])
     }
 
-    /// Ends the connection between two members, and drops the messages that were under way on it.
+    /// Closes the connection between two members and drops its in-flight messages.
     mutating func unlink(_ one: MemberID, _ other: MemberID) {
         links[.between(one, other)] = nil
         links[.between(other, one)] = nil
@@ -30,7 +30,7 @@ extension EnsembleModel {
 
     // MARK: Members
 
-    /// Makes a member stop leading or following, and close the connections of its clients.
+    /// Makes a member stop leading or following, and closes its client connections.
     package mutating func leave(_ member: MemberID) {
         guard members[member]?.isServing == true else { return }
         members[member]?.role = .looking
@@ -41,30 +41,31 @@ extension EnsembleModel {
             close(id)
         }
         for other in members.keys {
-            // The other members notice the end of a connection at once, unless the network between them is cut.
+            // The other members notice the closed connection immediately, unless they are partitioned from this one.
             guard other != member, reach(other, member) else { continue }
             if members[other]?.leader == member { leave(other) }
             withLeadership(of: other) { $0.followers[member] = nil }
         }
     }
 
-    /// Ends a member's process. Its log is kept.
+    /// Simulates a crash of the member's process. Its transaction log survives.
     package mutating func crash(_ member: MemberID) {
         leave(member)
         members[member]?.role = .down
     }
 
-    /// Starts a crashed member again. It has no leader yet.
+    /// Restarts a crashed member, initially without a leader.
     package mutating func restart(_ member: MemberID) {
         if case .down = members[member]?.role { members[member]?.role = .looking }
     }
 
     // MARK: Leaders
 
-    /// Makes the members without a leader elect `candidate`.
+    /// Makes the members that have no leader elect `candidate`.
     ///
-    /// - Returns: whether the election succeeded. That takes a quorum of them that can reach the candidate and do not
-    ///   have a longer log. So the winner has every committed change.
+    /// - Returns: Whether the election succeeded. Success requires a quorum of leaderless members that can reach the
+    ///   candidate and whose logs are no longer than the candidate's. This ensures that the winner has every committed
+    ///   change.
     @discardableResult
     package mutating func elect(_ candidate: MemberID) -> Bool {
         guard let end = members[candidate]?.lastLogged, members[candidate]?.role == .looking else { return false }
@@ -73,7 +74,7 @@ extension EnsembleModel {
         }
         guard voters.count >= configuration.quorum else { return false }
         epoch += 1
-        // Everything that the new leader has logged counts as committed, since its quorum gets it.
+        // Everything in the new leader's log counts as committed, because it is replicated to the quorum.
         applyProposed(upTo: .max, at: candidate)
         guard let tree = members[candidate]?.tree else { return false }
         var sessions = SessionTracker(tick: configuration.tick)
@@ -86,13 +87,13 @@ extension EnsembleModel {
         return true
     }
 
-    /// Makes a member without a leader follow one that it can reach, and copies the leader's state to it.
+    /// Makes a leaderless member follow a leader that it can reach, and copies that leader's state to it.
     ///
-    /// - Returns: whether there was a leader to follow.
+    /// - Returns: Whether there was a leader to follow.
     @discardableResult
     package mutating func join(_ member: MemberID) -> Bool {
         guard members[member]?.role == .looking else { return false }
-        // An earlier leader may not know yet that it was replaced.
+        // A previous leader may not know yet that it has been replaced, so choose the most recent one.
         let leaders = members.keys.filter { members[$0]?.leadership != nil && reach($0, member) }
         guard
             let leader = leaders.max(by: {

@@ -1,6 +1,6 @@
 internal import ZooKeeper
 
-/// The messages between members.
+/// Handling of messages between members.
 extension EnsembleModel {
     mutating func receive(_ message: PeerMessage, from sender: MemberID, at member: MemberID) {
         switch members[member]?.role {
@@ -8,7 +8,7 @@ extension EnsembleModel {
         case .following(sender, _):
             members[member]?.role = .following(sender, heardAt: now)
             receiveAsFollower(message, from: sender, at: member)
-        // The connections to this sender ended when the member stopped leading or following.
+        // Ignore the message: the connection to its sender closed when this member stopped leading or following.
         case .following, .looking, .down, nil: break
         }
     }

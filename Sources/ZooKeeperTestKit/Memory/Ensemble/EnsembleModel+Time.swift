@@ -1,6 +1,6 @@
-/// The clock, and everything that happens at a certain time rather than because of a message.
+/// The clock, and the behaviour that is driven by timers rather than by messages.
 extension EnsembleModel {
-    /// The next time at which something is due, such as a ping or an expiry.
+    /// The time of the next timer, such as a ping or a session expiry.
     package var nextDue: Int64 {
         members.values.lazy.map { member in
             switch member.role {
@@ -13,18 +13,18 @@ extension EnsembleModel {
         }.min() ?? .max
     }
 
-    /// Lets time pass. Everything that becomes due in between happens at its time, in order. No messages are delivered.
+    /// Advances the clock, firing each timer in order at its scheduled time. Does not deliver any messages.
     package mutating func advance(to time: Int64) {
         while nextDue <= time {
             now = max(now, nextDue)
-            for member in members.keys.sorted() { act(member) }
+            for member in members.keys.sorted() { runTimers(member) }
         }
         now = max(now, time)
     }
 
-    private mutating func act(_ member: MemberID) {
+    private mutating func runTimers(_ member: MemberID) {
         switch members[member]?.role {
-        case .leading: lead(member)
+        case .leading: runLeaderTimers(member)
         case .following(let leader, let heardAt):
             if now - heardAt > configuration.patience { return leave(member) }
             while let relay = members[member]?.relays.first, relay.due <= now {
@@ -35,10 +35,10 @@ extension EnsembleModel {
         }
     }
 
-    private mutating func lead(_ leader: MemberID) {
+    private mutating func runLeaderTimers(_ leader: MemberID) {
         guard let leadership = members[leader]?.leadership else { return }
         for session in leadership.sessions.overdue(at: now) { expire(session, by: leader) }
-        if leadership.nextCleaning <= now { clean(leader) }
+        if leadership.nextCleaning <= now { deleteUnusedNodes(leader) }
         guard leadership.nextPing <= now else { return }
         for (follower, heardAt) in leadership.followers.sorted(by: { $0.key < $1.key })
         where now - heardAt > configuration.patience {
@@ -52,7 +52,7 @@ extension EnsembleModel {
         withLeadership(of: leader) { $0.nextPing = next }
     }
 
-    private mutating func clean(_ leader: MemberID) {
+    private mutating func deleteUnusedNodes(_ leader: MemberID) {
         let next = now + configuration.cleaningInterval
         withLeadership(of: leader) { $0.nextCleaning = next }
         for path in members[leader]?.tree.removable(at: now + clockOffset) ?? [] {
@@ -60,7 +60,8 @@ extension EnsembleModel {
         }
     }
 
-    /// Makes the leader end a session, as it does if no member has heard from the session within its timeout.
+    /// Makes the leader expire a session, as it does when no member has had contact with the session within its
+    /// timeout.
     package mutating func expire(_ session: Int64) {
         for member in members.keys.sorted() where members[member]?.leadership?.sessions.isOpen(session) == true {
             expire(session, by: member)

@@ -10,13 +10,13 @@ extension EnsembleModel {
     @discardableResult
     mutating func withLeadership<R>(of member: MemberID, _ body: (inout Leadership) -> R) -> R? {
         guard case .leading(var leadership) = members[member]?.role else { return nil }
-        // Taken out of the member for the call, so that `body` changes the only copy in place.
+        // Move the value out of the member during the call, so that `body` mutates it in place without a copy.
         members[member]?.role = .looking
         defer { members[member]?.role = .leading(leadership) }
         return body(&leadership)
     }
 
-    /// Makes the leader of `member` propose a write, which gives it its place in the order of all writes.
+    /// Makes the leader of `member` propose a write, which fixes its position in the total order of writes.
     mutating func propose(_ forwarded: ForwardedRequest, from member: MemberID) {
         let leader = leader(of: member)
         propose(forwarded.session, forwarded.origin, by: leader) { leadership, now in
@@ -76,24 +76,24 @@ extension EnsembleModel {
         }
     }
 
-    /// Makes a member apply the proposals up to `zxid`, which it knows to be committed. For each, it reports events
-    /// first and then sends the answer.
+    /// Makes a member apply the proposals up to `zxid`, which it knows to be committed. For each one, the member sends
+    /// the watch events before the response.
     mutating func applyProposed(upTo zxid: Int64, at member: MemberID) {
         while let logged = members[member]?.proposed.first, logged.zxid <= zxid {
             members[member]?.proposed.removeFirst()
-            guard let (result, news) = members[member]?.tree.apply(logged) else { return }
-            for change in news {
-                for told in members[member]?.watches.fire(change) ?? [] { tell(told) }
+            guard let (result, events) = members[member]?.tree.apply(logged) else { return }
+            for change in events {
+                for notification in members[member]?.watches.fire(change) ?? [] { notify(notification) }
             }
             finish(logged, result, at: member)
         }
     }
 
-    private mutating func tell(_ told: ServerWatches.Told) {
-        guard let connection = connections[told.connection],
-            AccessControl.allows(told.acl, .read, connection.identities)
+    private mutating func notify(_ notification: ServerWatches.Told) {
+        guard let connection = connections[notification.connection],
+            AccessControl.allows(notification.acl, .read, connection.identities)
         else { return }
-        send(.event(told.event), on: told.connection)
+        send(.event(notification.event), on: notification.connection)
     }
 
     private mutating func finish(_ logged: LoggedChange, _ result: Result<Reply, Refusal>, at member: MemberID) {
@@ -113,8 +113,8 @@ extension EnsembleModel {
 
     // MARK: Sync
 
-    /// Answers a `sync` once everything that the leader has proposed so far is committed. If it is already, the leader
-    /// answers at once, without asking its followers.
+    /// Responds to a `sync` once everything that the leader has proposed so far is committed. If no proposal is
+    /// outstanding, the leader responds immediately, without contacting its followers.
     mutating func sync(_ origin: LoggedChange.Origin, for member: MemberID) {
         let leader = leader(of: member)
         let isBehind = withLeadership(of: leader) { leadership in

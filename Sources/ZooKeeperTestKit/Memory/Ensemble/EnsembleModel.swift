@@ -1,29 +1,28 @@
 internal import ZooKeeper
 
-/// A whole ensemble as a value: its members, the messages between them and their clients, and a clock that moves only
-/// on request.
+/// A deterministic model of an entire ensemble, as a value type. It contains the members, the in-flight messages
+/// between members and clients, and a manually advanced clock.
 ///
-/// The owner of the value decides what happens next: which message arrives (``deliver(_:)``), how time passes
-/// (``advance(to:)``), what breaks. Everything else follows from these decisions. So a run can be repeated by repeating
-/// them, and a search can continue from a copy.
+/// The caller decides what happens next: which message is delivered (``deliver(_:)``), how far the clock advances
+/// (``advance(to:)``) and which faults occur. Everything else follows from those decisions, so repeating them
+/// reproduces a run, and a state-space search can branch from a copy.
 ///
-/// The model is simpler than real servers: a follower that joins gets the leader's state at once, without messages; an
-/// election is a single step; sessions have no password; nothing is lost from a disk; links lose messages only by
-/// breaking.
+/// The model simplifies real servers in several ways. A joining follower receives the leader's state instantly, without
+/// messages. An election is a single step. Sessions have no password. Disks never lose data, and a link loses messages
+/// only when it breaks.
 package struct EnsembleModel: Hashable, Sendable {
     /// The settings of an ensemble. Times are in milliseconds.
     package struct Configuration: Hashable, Sendable {
         package var members = 1
         package var tick: Int64 = 2000
-        /// The number of ticks after which a leader and a follower that do not hear from each other separate.
+        /// The number of ticks without contact after which a leader and a follower disconnect from each other.
         package var syncLimit: Int64 = 5
-        /// How often empty containers and znodes past their time to live are removed.
+        /// How often empty containers and expired TTL znodes are deleted.
         package var cleaningInterval: Int64 = 60_000
         package var startTime: Int64 = 0
-        /// Whether `exists` also refuses clients that may not read the znode, as servers from 3.7.3, 3.8.4 and 3.9.2 on
-        /// do.
+        /// Whether `exists` requires read permission, as it does on servers starting with 3.7.3, 3.8.4 and 3.9.2.
         package var existsNeedsRead = false
-        /// The number of sessions that there are said to have been, from which the IDs of sessions are counted on.
+        /// The initial value of the counter that generates session IDs.
         package var earlierSessions: Int64 = 0
 
         package init() {}
@@ -34,23 +33,23 @@ package struct EnsembleModel: Hashable, Sendable {
 
     package let configuration: Configuration
     package internal(set) var now: Int64
-    /// How far the clock that gives writes their times is ahead of ``now``, in milliseconds, because it was set.
+    /// The offset of the wall clock, which timestamps writes, from ``now``, in milliseconds. Simulates a clock change.
     package var clockOffset: Int64 = 0
     package internal(set) var members: [MemberID: Member] = [:]
     package internal(set) var connections: [ConnectionID: Connection] = [:]
     package internal(set) var links: [Link: [Message]] = [:]
-    /// The pairs of members that cannot reach each other, each with the smaller number first.
+    /// The pairs of members that are partitioned from each other, each with the smaller number first.
     package internal(set) var cuts: Set<[MemberID]> = []
-    /// How late the leader sends its pings, in milliseconds. They are due half a tick after the previous ones.
+    /// An extra delay for the leader's pings, in milliseconds. Normally each ping is sent half a tick after the last.
     package var pingLateness: Int64 = 0
-    /// How long a follower waits before it answers a ping, in milliseconds. Requests that it forwards in the meantime
-    /// overtake the answer.
+    /// How long a follower waits before responding to a ping, in milliseconds. Requests that it forwards in the
+    /// meantime overtake the response.
     package var relayLateness: Int64 = 0
     var epoch: Int64 = 0
     var lastConnection = 0
     var lastSession: Int64
 
-    /// An ensemble in which the first member leads and all others follow.
+    /// Creates an ensemble in which the first member is the leader and all others are followers.
     package init(_ configuration: Configuration = Configuration()) {
         self.configuration = configuration
         now = configuration.startTime
@@ -73,7 +72,7 @@ package struct EnsembleModel: Hashable, Sendable {
 
     /// Delivers the first message of a link.
     ///
-    /// - Returns: the message if it is for a client, which the caller has to handle; otherwise `nil`.
+    /// - Returns: The packet if it is addressed to a client, in which case the caller must handle it; otherwise `nil`.
     @discardableResult
     package mutating func deliver(_ link: Link) -> ServerPacket? {
         guard isOpen(link), var queue = links[link], !queue.isEmpty else { return nil }
@@ -98,7 +97,7 @@ package struct EnsembleModel: Hashable, Sendable {
 
     // MARK: Clients
 
-    /// Opens a connection with a member. Returns `nil` if the member does not accept clients at the moment.
+    /// Opens a connection to a member. Returns `nil` if the member is not currently serving clients.
     package mutating func open(with member: MemberID) -> ConnectionID? {
         guard members[member]?.isServing == true else { return nil }
         lastConnection += 1
@@ -107,21 +106,21 @@ package struct EnsembleModel: Hashable, Sendable {
         return id
     }
 
-    /// Sends a packet of a client. Does nothing if the connection has been closed.
+    /// Sends a client packet. Does nothing if the connection is closed.
     package mutating func send(_ packet: ClientPacket, on connection: ConnectionID) {
         guard connections[connection] != nil else { return }
         links[.toMember(connection), default: []].append(.client(packet))
     }
 
-    /// Breaks a connection, which the client notices. Messages that are under way in either direction are lost.
-    /// Requests that have reached the member are executed all the same.
+    /// Breaks a connection in a way that the client notices. In-flight messages are lost in both directions, but
+    /// requests that have already reached the member are still executed.
     package mutating func breakConnection(_ connection: ConnectionID) {
         links[.toMember(connection)] = nil
         links[.toClient(connection)] = nil
         drop(connection)
     }
 
-    /// Makes the member close a connection. Messages that it has sent still arrive.
+    /// Makes the member close a connection. Messages that the member has already sent are still delivered.
     mutating func close(_ connection: ConnectionID) {
         guard connections[connection] != nil else { return }
         send(.closed, on: connection)
@@ -134,6 +133,6 @@ package struct EnsembleModel: Hashable, Sendable {
         members[member]?.watches.removeAll(of: connection)
     }
 
-    /// Returns whether the member still has the connection.
+    /// Returns whether the connection is still open on the member's side.
     package func isOpen(_ connection: ConnectionID) -> Bool { connections[connection] != nil }
 }

@@ -1,15 +1,14 @@
 internal import ZooKeeper
 
-/// One server of an ensemble: the changes that it has applied, those that the leader has proposed, and its clients'
-/// watches.
+/// One server of an ensemble, with its applied changes, its uncommitted proposals and its clients' watches.
 package struct Member: Hashable, Sendable {
     package enum Role: Hashable, Sendable {
         case leading(Leadership)
-        /// Follows a leader, which it heard from last at `heardAt`.
+        /// Follows a leader, whose most recent message arrived at `heardAt`.
         case following(MemberID, heardAt: Int64)
-        /// Has no leader, and so serves no clients.
+        /// Has no leader, and therefore serves no clients.
         case looking
-        /// Has crashed. Its log on disk is kept.
+        /// Has crashed. Its transaction log survives on disk.
         case down
     }
 
@@ -18,17 +17,17 @@ package struct Member: Hashable, Sendable {
     /// Changes that were proposed and acknowledged, but are not known to be committed.
     package internal(set) var proposed: [LoggedChange] = []
     package internal(set) var watches = ServerWatches()
-    /// A late answer to a ping of the leader.
+    /// A delayed response to a ping from the leader.
     struct Relay: Hashable, Sendable {
         var due: Int64
         var sessions: Set<Int64>
     }
 
-    /// The sessions that this member has heard from since the last ping of the leader.
+    /// The sessions that have contacted this member since the leader's last ping.
     package internal(set) var touched: Set<Int64> = []
     var relays: [Relay] = []
 
-    /// The last transaction in the member's log.
+    /// The zxid of the last transaction in the member's log.
     package var lastLogged: Int64 { proposed.last?.zxid ?? tree.lastZxid }
 
     package var leadership: Leadership? {
@@ -54,20 +53,20 @@ package struct Leadership: Hashable, Sendable {
         var acknowledged: Set<MemberID>
     }
 
-    /// A `sync` that is answered when everything proposed before it is committed.
+    /// A `sync` that completes once everything proposed before it is committed.
     struct Sync: Hashable, Sendable {
         var behind: Int64
         var member: MemberID
         var origin: LoggedChange.Origin
     }
 
-    /// The tree as it will be when all proposals are committed. New writes are checked against it.
+    /// The tree as it will be once all proposals are committed. New writes are validated against it.
     var prepared: DataTree
     var lastProposed: Int64
     var outstanding: [Proposal] = []
     var syncs: [Sync] = []
     package internal(set) var sessions: SessionTracker
-    /// The followers, with the time at which the leader last heard from each.
+    /// The followers, each with the time at which the leader last received a message from it.
     package internal(set) var followers: [MemberID: Int64] = [:]
     var nextPing: Int64
     var nextCleaning: Int64
@@ -75,16 +74,15 @@ package struct Leadership: Hashable, Sendable {
 
 /// A client's connection, as the member sees it.
 package struct Connection: Hashable, Sendable {
-    /// A request that is not answered yet. Answers are sent in the order of the requests, so a read waits for the
-    /// writes before it.
+    /// A request that awaits its response. Responses are sent in request order, so a read waits for earlier writes.
     enum Pending: Hashable, Sendable {
-        /// A write or a `sync` that the leader is working on.
+        /// A write or `sync` that the leader is processing.
         case underway(number: Int)
         case read(number: Int, ServerRequest)
     }
 
     package internal(set) var member: MemberID
-    /// The ID of the session; 0 until the member has accepted it.
+    /// The session ID, or 0 until the member has accepted the session.
     package internal(set) var session: Int64 = 0
     var timeout: Int64 = 0
     var identities: [Identity] = [.loopback]

@@ -1,27 +1,27 @@
 package import ZooKeeper
 
-/// The number of one member of an ensemble.
+/// Identifies a member of an ensemble.
 package struct MemberID: Hashable, Comparable, Sendable {
     package var number: Int
     package init(_ number: Int) { self.number = number }
     package static func < (lhs: Self, rhs: Self) -> Bool { lhs.number < rhs.number }
 }
 
-/// The number of one connection between a client and a member, which is never reused.
+/// Identifies a connection between a client and a member. IDs are never reused.
 package struct ConnectionID: Hashable, Comparable, Sendable {
     package var number: Int
     package init(_ number: Int) { self.number = number }
     package static func < (lhs: Self, rhs: Self) -> Bool { lhs.number < rhs.number }
 }
 
-/// A one-way path for messages, which arrive in the order in which they were sent.
+/// A one-way channel that delivers messages in the order in which they were sent.
 package enum Link: Hashable, Comparable, Sendable {
     case toMember(ConnectionID)
     case toClient(ConnectionID)
     case between(MemberID, MemberID)
 }
 
-/// A message that is under way.
+/// An in-flight message.
 package enum Message: Hashable, Sendable {
     case client(ClientPacket)
     case server(ServerPacket)
@@ -36,7 +36,7 @@ package enum ClientPacket: Hashable, Sendable {
     case ping
     case authenticate(Credential)
     case setWatches(WatchPacket)
-    /// A request. The answer has the same `number`.
+    /// A request. Its response carries the same `number`.
     case request(number: Int, ServerRequest)
 }
 
@@ -49,7 +49,7 @@ package enum ServerPacket: Hashable, Sendable {
     case watchesSet
     case answer(number: Int, zxid: Int64, Result<Reply, Refusal>)
     case event(WatchEvent)
-    /// The last packet: the member has closed the connection.
+    /// The final packet, which indicates that the member has closed the connection.
     case closed
 }
 
@@ -58,7 +58,7 @@ package enum PeerMessage: Hashable, Sendable {
     // To the leader.
     case request(ForwardedRequest)
     case acknowledge(zxid: Int64)
-    /// The answer to a ping, with the sessions that the follower has heard from since the last one.
+    /// The response to a ping, listing the sessions that have contacted the follower since the previous ping.
     case touched(Set<Int64>)
     case revalidate(session: Int64, connection: ConnectionID)
     case sync(LoggedChange.Origin)

@@ -1,12 +1,12 @@
-/// A leader's table of sessions: when each of them expires, and which member it was last connected to. Times are in
-/// milliseconds.
+/// The leader's session table, which records when each session expires and which member it last connected to. Times are
+/// in milliseconds.
 package struct SessionTracker: Hashable, Sendable {
     package struct Entry: Hashable, Sendable {
         package var timeout: Int64
         package var expiresAt: Int64
-        /// The member whose writes for the session are accepted; `nil` until a member asks for the session.
+        /// The member from which writes for this session are accepted, or `nil` until a member claims the session.
         package var owner: MemberID?
-        /// Whether the session is being closed, so that nothing can keep it alive.
+        /// Whether the session is being closed, in which case it can no longer be extended.
         package var isClosing = false
     }
 
@@ -17,8 +17,8 @@ package struct SessionTracker: Hashable, Sendable {
         self.tick = tick
     }
 
-    /// Returns when a session expires. Sessions expire together at the end of a tick: never early, and up to a tick
-    /// late.
+    /// Returns a session's expiry time, rounded up to the next tick boundary. A session therefore never expires early,
+    /// but can expire up to one tick late.
     private func expiry(_ now: Int64, _ timeout: Int64) -> Int64 {
         ((now + timeout) / tick + 1) * tick
     }

@@ -1,6 +1,6 @@
 package import ZooKeeper
 
-/// An identity that a connection has proven.
+/// An authenticated identity of a connection.
 package struct Identity: Hashable, Sendable {
     package var scheme: String
     package var id: String
@@ -10,10 +10,10 @@ package struct Identity: Hashable, Sendable {
         self.id = id
     }
 
-    /// The identity that every connection has: its address.
+    /// The identity that every connection has implicitly: its IP address.
     static let loopback = Identity(scheme: "ip", id: "127.0.0.1")
 
-    /// Creates the identity that a credential proves. Returns `nil` if the servers do not know its scheme.
+    /// Creates the identity that a credential authenticates. Returns `nil` if the servers do not support its scheme.
     package init?(_ credential: Credential, at address: Identity) {
         switch credential.scheme {
         case "digest": self.init(scheme: "digest", id: Digest.id(credential.data))
@@ -23,10 +23,10 @@ package struct Identity: Hashable, Sendable {
     }
 }
 
-/// The rules of the servers for access rights.
+/// The server's rules for validating and enforcing ACLs.
 enum AccessControl {
-    /// Returns the list in the form in which it is stored: without repetitions, and with `auth` replaced by the
-    /// identities of the creator.
+    /// Validates an ACL and returns it as the server stores it: without duplicates, and with `auth` entries replaced by
+    /// the creator's identities.
     static func complete(_ acl: [ACL], _ identities: [Identity]) throws(Refusal) -> [ACL] {
         var unique: [ACL] = []
         for entry in acl where !unique.contains(entry) { unique.append(entry) }
@@ -37,10 +37,10 @@ enum AccessControl {
             case "world" where entry.id == "anyone":
                 complete.append(entry)
             case "auth":
-                // An address does not count as a proven identity.
-                let proven = identities.filter { $0.scheme != "ip" }
-                guard !proven.isEmpty else { throw .server(.invalidACL) }
-                complete += proven.map { ACL(entry.permissions, scheme: $0.scheme, id: $0.id) }
+                // An IP address does not count as an authenticated identity.
+                let authenticated = identities.filter { $0.scheme != "ip" }
+                guard !authenticated.isEmpty else { throw .server(.invalidACL) }
+                complete += authenticated.map { ACL(entry.permissions, scheme: $0.scheme, id: $0.id) }
             case "digest":
                 guard isDigest(entry.id) else { throw .server(.invalidACL) }
                 complete.append(entry)
@@ -54,7 +54,7 @@ enum AccessControl {
         return complete
     }
 
-    /// - Throws: `notAuthorized` unless the list grants one of the permissions to one of the identities.
+    /// - Throws: `notAuthorized` unless the ACL grants at least one of the permissions to one of the identities.
     static func check(_ acl: [ACL], _ permissions: ACL.Permissions, _ identities: [Identity]) throws(Refusal) {
         guard allows(acl, permissions, identities) else { throw .server(.notAuthorized) }
     }
@@ -71,7 +71,8 @@ enum AccessControl {
         }
     }
 
-    /// Returns the list as a client with these identities may see it: only clients that may change the list see hashes.
+    /// Returns the ACL as shown to a client with these identities. Password hashes are masked unless the client has the
+    /// `admin` permission.
     static func shown(_ acl: [ACL], _ identities: [Identity]) -> [ACL] {
         if allows(acl, .admin, identities) { return acl }
         return acl.map { entry in
@@ -80,7 +81,7 @@ enum AccessControl {
         }
     }
 
-    /// Splits as Java does, where empty parts at the end do not count.
+    /// Returns whether the ID has the form `user:hash`. Like Java's `split`, this ignores trailing empty parts.
     private static func isDigest(_ id: String) -> Bool {
         var parts = id.utf8.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
         while parts.last?.isEmpty == true { parts.removeLast() }
@@ -88,7 +89,7 @@ enum AccessControl {
     }
 }
 
-/// An IPv4 address, or a range of addresses that begin with the same bits, such as `10.0.0.0/8`.
+/// An IPv4 address or a CIDR range, such as `10.0.0.0/8`.
 private struct AddressRange {
     var address: UInt32
     var bits: Int

@@ -1,6 +1,6 @@
 package import ZooKeeper
 
-/// The watches on the client's side, in the same lists and by the same rules as in the C client.
+/// The client-side watch tables, which use the same lists and rules as the C client.
 package struct ClientWatches<ID: Hashable & Sendable>: Hashable, Sendable {
     private var data: [NodePath: [ID]] = [:]
     private var exists: [NodePath: [ID]] = [:]
@@ -8,12 +8,12 @@ package struct ClientWatches<ID: Hashable & Sendable>: Hashable, Sendable {
 
     package init() {}
 
-    /// Adds a watch, if the answer to the request that carried it has set it.
+    /// Registers a watch if the response to its request shows that the server has set it.
     package mutating func add(_ id: ID, for request: ServerRequest, _ result: Result<Reply, Refusal>) {
         switch (request, result) {
         case (.get(let path, true), .success), (.exists(let path, true), .success):
             data[path, default: []].append(id)
-        case (.exists(let path, true), .failure(let refusal)) where refusal.code == .noNode:
+        case (.exists(let path, true), .failure(let error)) where error.code == .noNode:
             exists[path, default: []].append(id)
         case (.children(let path, true), .success):
             children[path, default: []].append(id)
@@ -21,12 +21,12 @@ package struct ClientWatches<ID: Hashable & Sendable>: Hashable, Sendable {
         }
     }
 
-    /// Adds a watch to those that `get` has set on a znode. Returns whether there are any.
+    /// Adds a watch to the existing data watches on a znode. Returns `false`, without adding it, if there are none.
     package mutating func join(_ id: ID, at path: NodePath) -> Bool {
         data[path]?.append(id) != nil
     }
 
-    /// Removes and returns the watches that an event concerns, in the order in which the C client calls them.
+    /// Removes and returns the watches that an event triggers, in the order in which the C client calls them.
     package mutating func take(_ event: WatchEvent) -> [ID] {
         func take(_ list: inout [NodePath: [ID]]) -> [ID] { list.removeValue(forKey: event.path) ?? [] }
         switch event.kind {
@@ -44,7 +44,7 @@ package struct ClientWatches<ID: Hashable & Sendable>: Hashable, Sendable {
         }
     }
 
-    /// Returns the packet that sets the watches again on the next connection, or `nil` if there are none.
+    /// Returns the packet that restores the watches after a reconnect, or `nil` if there are none.
     package func packet(lastZxid: Int64) -> WatchPacket? {
         let packet = WatchPacket(
             lastZxid: lastZxid, data: Set(data.keys).sorted(), exists: Set(exists.keys).sorted(),

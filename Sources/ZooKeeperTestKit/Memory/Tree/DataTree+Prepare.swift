@@ -1,8 +1,8 @@
 package import ZooKeeper
 
 extension DataTree {
-    /// Returns the change that a leader proposes for a write, which may be a refusal. The checks are made in the same
-    /// order as in the servers' `PrepRequestProcessor`.
+    /// Returns the change that a leader proposes for a write, which may be a rejection. The checks run in the same
+    /// order as in the server's `PrepRequestProcessor`.
     package func prepare(_ request: ServerRequest, session: Int64, identities: [Identity]) -> TreeChange {
         do throws(Refusal) {
             switch request {
@@ -21,8 +21,8 @@ extension DataTree {
         }
     }
 
-    /// Returns the change for a znode that the servers found to be removable. It is refused if the znode has been used
-    /// in the meantime.
+    /// Returns the change that deletes an unused container or TTL znode. The change is a rejection if the znode has
+    /// been used since it was found to be removable.
     package func prepareRemoval(of path: NodePath) -> TreeChange {
         guard let node = nodes[path] else { return .refusal(.noNode) }
         guard node.children.isEmpty else { return .refusal(.server(.notEmpty)) }
@@ -40,7 +40,7 @@ extension DataTree {
         _ identities: [Identity]
     ) throws(Refusal) -> TreeChange {
         let acl = try AccessControl.complete(acl, identities)
-        // Here, the servers treat the root as its own parent.
+        // The server treats the root as its own parent for this check.
         let parent = try node(path.parent ?? .root)
         try AccessControl.check(parent.acl, .create, identities)
         var path = path
@@ -80,7 +80,7 @@ extension DataTree {
         return .setACL(path, acl: acl, version: try next(node.aversion, version))
     }
 
-    /// Prepares the operations in order, each on the result of those before it. If one fails, none is executed.
+    /// Prepares the operations in order, each against the result of the previous ones. If one fails, none is executed.
     private func commit(
         _ operations: [Transaction.Operation], _ session: Int64, _ identities: [Identity]
     ) throws(Refusal) -> TreeChange {
@@ -94,9 +94,9 @@ extension DataTree {
                     _ = tree.apply(LoggedChange(zxid: lastZxid, time: 0, session: session, change: change))
                 }
             } catch {
-                var refusal = error
-                refusal.failedOperation = index
-                throw refusal
+                var failure = error
+                failure.failedOperation = index
+                throw failure
             }
         }
         return .transaction(changes)
@@ -118,8 +118,8 @@ extension DataTree {
         }
     }
 
-    /// Returns the version after `current`, provided that `current` is the expected one. An expected version of -1
-    /// stands for any, as in the protocol.
+    /// Checks `current` against the expected version and returns the next version. As in the wire protocol, an expected
+    /// version of -1 matches any version.
     private func next(_ current: Int32, _ expected: Int32?) throws(Refusal) -> Int32 {
         if let expected, expected != -1, expected != current { throw .server(.badVersion) }
         return current &+ 1
@@ -128,7 +128,7 @@ extension DataTree {
 
 /// The number that the servers append to the name of a sequential znode.
 package enum SequentialName {
-    /// Returns the number as `%010d` prints it: with at least ten characters, including the sign.
+    /// Formats the number like `%010d`: zero-padded to at least ten characters, including the sign.
     package static func suffix(_ number: Int32) -> String {
         let digits = String(number.magnitude)
         let width = number < 0 ? 9 : 10

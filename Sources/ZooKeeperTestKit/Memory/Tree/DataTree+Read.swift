@@ -1,9 +1,9 @@
 package import ZooKeeper
 
 extension DataTree {
-    /// Returns a server's answer to a read of this tree.
+    /// Returns the response that a server with this tree gives to a read.
     ///
-    /// - Parameter existsNeedsRead: see ``EnsembleModel/Configuration/existsNeedsRead``.
+    /// - Parameter existsNeedsRead: See ``EnsembleModel/Configuration/existsNeedsRead``.
     package func read(
         _ request: ServerRequest, identities: [Identity], existsNeedsRead: Bool = false
     ) -> Result<Reply, Refusal> {
@@ -14,7 +14,7 @@ extension DataTree {
                 return .success(.data(node.data, node.stat))
             case .exists(let path, _):
                 guard let node = nodes[path] else { throw .noNode }
-                // Older servers tell everybody that the znode exists.
+                // Older servers report the znode's existence to any client.
                 if existsNeedsRead { try AccessControl.check(node.acl, .read, identities) }
                 return .success(.stat(node.stat))
             case .children(let path, _):

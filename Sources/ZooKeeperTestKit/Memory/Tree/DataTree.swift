@@ -1,19 +1,19 @@
 package import ZooKeeper
 
-/// The znodes of one server and the sessions, as a value without a clock.
+/// The znodes and sessions of one server, as a value type with no clock.
 ///
-/// ``prepare(_:session:identities:)`` turns a write into a change, as a leader does. ``apply(_:)`` executes the change,
-/// as every member does.
+/// ``prepare(_:session:identities:)`` turns a write into a change, as the leader does. ``apply(_:)`` executes that
+/// change, as every member does.
 package struct DataTree: Hashable, Sendable {
     package internal(set) var nodes: [NodePath: Znode]
     /// The ephemeral znodes of each session.
     package internal(set) var ephemerals: [Int64: Set<NodePath>] = [:]
     /// The timeout of each session, in milliseconds.
     package internal(set) var sessions: [Int64: Int64] = [:]
-    /// The ID of the last change that was applied.
+    /// The zxid of the last applied change.
     package internal(set) var lastZxid: Int64 = 0
 
-    /// Creates the tree of a new server: the root, and the znodes that are reserved for servers.
+    /// Creates the tree of a new server, which contains the root and the reserved `/zookeeper` znodes.
     package init() {
         nodes = [:]
         for path in ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"].map(NodePath.init(unchecked:)) {
@@ -24,25 +24,25 @@ package struct DataTree: Hashable, Sendable {
 
     // MARK: Applying
 
-    /// Executes a change. Returns the answer to the request, and the news for watches, in order.
-    package mutating func apply(_ logged: LoggedChange) -> (result: Result<Reply, Refusal>, news: [TreeNews]) {
-        var news: [TreeNews] = []
-        let result = apply(logged.change, logged, &news)
+    /// Applies a change. Returns the response to the request and the events that can trigger watches, in order.
+    package mutating func apply(_ logged: LoggedChange) -> (result: Result<Reply, Refusal>, events: [TreeNews]) {
+        var events: [TreeNews] = []
+        let result = apply(logged.change, logged, &events)
         lastZxid = max(lastZxid, logged.zxid)
-        return (result, news)
+        return (result, events)
     }
 
     private mutating func apply(
-        _ change: TreeChange, _ logged: LoggedChange, _ news: inout [TreeNews]
+        _ change: TreeChange, _ logged: LoggedChange, _ events: inout [TreeNews]
     ) -> Result<Reply, Refusal> {
         switch change {
         case .create(let path, let data, let acl, let lifetime, let count):
             let node = Znode(data: data, acl: acl, lifetime: lifetime, zxid: logged.zxid, time: logged.time)
             insert(path, node, count: count)
-            news.append(self.news(.created, path))
+            events.append(makeEvent(.created, path))
             return .success(.created(path, node.stat))
         case .delete(let path):
-            news.append(self.news(.deleted, path))
+            events.append(makeEvent(.deleted, path))
             remove(path, zxid: logged.zxid)
             return .success(.done)
         case .set(let path, let data, let version):
@@ -50,7 +50,7 @@ package struct DataTree: Hashable, Sendable {
             nodes[path]?.version = version
             nodes[path]?.mzxid = logged.zxid
             nodes[path]?.mtime = logged.time
-            news.append(self.news(.dataChanged, path))
+            events.append(makeEvent(.dataChanged, path))
             return nodes[path].map { .success(.stat($0.stat)) } ?? .failure(.noNode)
         case .setACL(let path, let acl, let version):
             nodes[path]?.acl = acl
@@ -61,29 +61,29 @@ package struct DataTree: Hashable, Sendable {
         case .transaction(let changes):
             var results: [Transaction.Result] = []
             for change in changes {
-                if case .success(let reply) = apply(change, logged, &news) { results.append(.init(change, reply)) }
+                if case .success(let reply) = apply(change, logged, &events) { results.append(.init(change, reply)) }
             }
             return .success(.committed(results))
         case .openSession(let timeout):
             sessions[logged.session] = timeout
             return .success(.done)
         case .closeSession:
-            // The servers keep these paths in a hash table, in no particular order. Here, they are sorted by their
-            // bytes.
+            // Real servers keep these paths in a hash table and delete them in no particular order. The model sorts
+            // them bytewise.
             let paths = ephemerals[logged.session, default: []].sorted()
             for path in paths {
-                news.append(self.news(.deleted, path))
+                events.append(makeEvent(.deleted, path))
                 remove(path, zxid: logged.zxid)
             }
             ephemerals[logged.session] = nil
             sessions[logged.session] = nil
             return .success(.done)
-        case .refusal(let refusal):
-            return .failure(refusal)
+        case .refusal(let error):
+            return .failure(error)
         }
     }
 
-    private func news(_ kind: TreeNews.Kind, _ path: NodePath) -> TreeNews {
+    private func makeEvent(_ kind: TreeNews.Kind, _ path: NodePath) -> TreeNews {
         TreeNews(
             kind: kind, path: path, acl: nodes[path]?.acl ?? [],
             parentACL: nodes[path.parent ?? .root]?.acl ?? [])
@@ -93,8 +93,9 @@ package struct DataTree: Hashable, Sendable {
         nodes[path] = node
         if let parent = path.parent {
             nodes[parent]?.children.insert(path)
-            // The count never decreases, since members that replay their log may have a newer one. So the last number,
-            // 2147483647, is used again and again, as measured with a server of version 3.8.0.
+            // The counter never decreases, because a member replaying its log may already have a newer value. As a
+            // result, the last sequence number, 2147483647, is reused indefinitely. This was observed on a 3.8.0
+            // server.
             if let known = nodes[parent]?.childrenCreated, count > known {
                 nodes[parent]?.childrenCreated = count
                 nodes[parent]?.pzxid = node.czxid
@@ -116,7 +117,8 @@ package struct DataTree: Hashable, Sendable {
 
     // MARK: Removing unused znodes
 
-    /// Returns the containers that have been used and are empty, and the znodes whose time to live has passed.
+    /// Returns the childless znodes that are due for deletion: containers that once had children, and expired TTL
+    /// znodes.
     package func removable(at time: Int64) -> [NodePath] {
         nodes.filter { _, node in
             guard node.children.isEmpty else { return false }
@@ -153,7 +155,7 @@ extension Transaction.Result {
 }
 
 extension Refusal {
-    /// Returns the refusal of a request by a server, which has not executed it.
+    /// Returns the error for a request that the server rejected without executing it.
     package static func server(_ code: ZooKeeperError.Code) -> Refusal { Refusal(code: code, mayBeExecuted: false) }
     static let noNode = server(.noNode)
 }

@@ -3,14 +3,14 @@ internal import ZooKeeper
 /// How long a znode exists.
 package enum Lifetime: Hashable, Sendable {
     case persistent
-    /// The znode exists as long as this session.
+    /// The znode is ephemeral and exists as long as the given session.
     case session(Int64)
     case container
-    /// The znode exists until it has had no children and no changes for this many milliseconds.
+    /// The znode is deleted once it has no children and has not been modified for the given number of milliseconds.
     case timeToLive(Int64)
 
-    /// The `ephemeralOwner` in the `Stat` of the znode. For containers and times to live, the servers store a mark
-    /// there but do not show it.
+    /// The `ephemeralOwner` reported in the znode's `Stat`. For containers and TTL znodes, the server stores a marker
+    /// in that field but does not expose it.
     package var ephemeralOwner: Int64 {
         if case .session(let id) = self { id } else { 0 }
     }

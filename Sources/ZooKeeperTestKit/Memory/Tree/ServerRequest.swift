@@ -1,6 +1,6 @@
 package import ZooKeeper
 
-/// A request as a server receives it: with full paths, and with a flag in place of a watch.
+/// A request as the server receives it. Paths include the chroot, and each watch is reduced to a flag.
 package enum ServerRequest: Hashable, Sendable {
     case create(NodePath, data: [UInt8], mode: CreateMode, acl: [ACL])
     case delete(NodePath, version: Int32?)
@@ -23,20 +23,20 @@ package enum ServerRequest: Hashable, Sendable {
         }
     }
 
-    /// Creates the server's form of a request of a client with this root. Returns `nil` for a credential, which does
-    /// not concern the tree.
+    /// Converts a request from a client with the given chroot. Returns `nil` for an authentication request, which does
+    /// not involve the tree.
     package init?(_ request: Request, below root: NodePath) {
-        func whole(_ path: NodePath) -> NodePath { path.below(root) }
+        func fullPath(_ path: NodePath) -> NodePath { path.below(root) }
         switch request {
         case .create(let path, let data, let mode, let acl):
-            self = .create(whole(path), data: data, mode: mode, acl: acl)
-        case .delete(let path, let version): self = .delete(whole(path), version: version)
-        case .get(let path, let watch): self = .get(whole(path), watch: watch != nil)
-        case .set(let path, let data, let version): self = .set(whole(path), data: data, version: version)
-        case .exists(let path, let watch): self = .exists(whole(path), watch: watch != nil)
-        case .children(let path, let watch): self = .children(whole(path), watch: watch != nil)
-        case .getACL(let path): self = .getACL(whole(path))
-        case .setACL(let path, let acl, let version): self = .setACL(whole(path), acl: acl, version: version)
+            self = .create(fullPath(path), data: data, mode: mode, acl: acl)
+        case .delete(let path, let version): self = .delete(fullPath(path), version: version)
+        case .get(let path, let watch): self = .get(fullPath(path), watch: watch != nil)
+        case .set(let path, let data, let version): self = .set(fullPath(path), data: data, version: version)
+        case .exists(let path, let watch): self = .exists(fullPath(path), watch: watch != nil)
+        case .children(let path, let watch): self = .children(fullPath(path), watch: watch != nil)
+        case .getACL(let path): self = .getACL(fullPath(path))
+        case .setACL(let path, let acl, let version): self = .setACL(fullPath(path), acl: acl, version: version)
         case .sync: self = .sync
         case .authenticate: return nil
         case .commit(let operations):
@@ -44,10 +44,10 @@ package enum ServerRequest: Hashable, Sendable {
                 operations.map { operation in
                     switch operation {
                     case .create(let path, let data, let mode, let acl):
-                        .create(whole(path), data: data, mode: mode, acl: acl)
-                    case .delete(let path, let version): .delete(whole(path), version: version)
-                    case .set(let path, let data, let version): .set(whole(path), data: data, version: version)
-                    case .check(let path, let version): .check(whole(path), version: version)
+                        .create(fullPath(path), data: data, mode: mode, acl: acl)
+                    case .delete(let path, let version): .delete(fullPath(path), version: version)
+                    case .set(let path, let data, let version): .set(fullPath(path), data: data, version: version)
+                    case .check(let path, let version): .check(fullPath(path), version: version)
                     }
                 })
         }
@@ -55,13 +55,13 @@ package enum ServerRequest: Hashable, Sendable {
 }
 
 extension NodePath {
-    /// Returns the full path of the znode that a client with this root sees at this path.
+    /// Returns the full server-side path for this path, which is relative to the given chroot.
     package func below(_ root: NodePath) -> NodePath {
         if root == .root { return self }
         return self == .root ? root : NodePath(unchecked: root.string + string)
     }
 
-    /// Returns the path at which a client with this root sees the znode.
+    /// Returns this server-side path relative to the given chroot.
     package func seen(from root: NodePath) -> NodePath {
         if root == .root { return self }
         if self == root { return .root }

@@ -1,6 +1,6 @@
 package import ZooKeeper
 
-/// The watches on the server's side: for each znode, the connections that get the next event.
+/// The server-side watch tables, which map each znode to the connections that receive its next event.
 package struct ServerWatches: Hashable, Sendable {
     /// Set by `get` and `exists`.
     private var data: [NodePath: Set<ConnectionID>] = [:]
@@ -17,30 +17,30 @@ package struct ServerWatches: Hashable, Sendable {
         }
     }
 
-    /// An event for a connection. It is sent only if `acl` allows the client to read the znode.
+    /// A watch event addressed to a connection. It is sent only if `acl` allows the client to read the znode.
     struct Told {
         var connection: ConnectionID
         var event: WatchEvent
         var acl: [ACL]
     }
 
-    /// Removes the watches that a change concerns, and returns their events, in order.
-    mutating func fire(_ news: TreeNews) -> [Told] {
-        let path = news.path
+    /// Removes the watches that a change triggers and returns their events, in order.
+    mutating func fire(_ change: TreeNews) -> [Told] {
+        let path = change.path
         let parent = path.parent ?? .root
-        switch news.kind {
+        switch change.kind {
         case .created:
-            return take(&data, path, .created, news.acl) + take(&children, parent, .childrenChanged, news.parentACL)
+            return take(&data, path, .created, change.acl) + take(&children, parent, .childrenChanged, change.parentACL)
         case .dataChanged:
-            return take(&data, path, .dataChanged, news.acl)
+            return take(&data, path, .dataChanged, change.acl)
         case .deleted:
-            let told = take(&data, path, .deleted, news.acl)
+            let dataEvents = take(&data, path, .deleted, change.acl)
             // A connection gets a single event for the deletion of a znode, even if it watches both the data and the
             // children.
-            let others = take(&children, path, .deleted, news.acl).filter { other in
-                !told.contains { $0.connection == other.connection }
+            let others = take(&children, path, .deleted, change.acl).filter { other in
+                !dataEvents.contains { $0.connection == other.connection }
             }
-            return told + others + take(&children, parent, .childrenChanged, news.parentACL)
+            return dataEvents + others + take(&children, parent, .childrenChanged, change.parentACL)
         }
     }
 
@@ -51,7 +51,7 @@ package struct ServerWatches: Hashable, Sendable {
         return connections.sorted().map { Told(connection: $0, event: WatchEvent(kind, path: path), acl: acl) }
     }
 
-    /// Sets the watches of a client that has reconnected. Returns the events for what has changed in the meantime.
+    /// Restores the watches of a client that has reconnected. Returns events for the changes that the client missed.
     package mutating func set(
         _ packet: WatchPacket, for connection: ConnectionID, in tree: DataTree
     ) -> [WatchEvent] {
@@ -101,9 +101,9 @@ package struct ServerWatches: Hashable, Sendable {
     }
 }
 
-/// The watches that a client sets again after reconnecting.
+/// The watches that a client restores after reconnecting.
 package struct WatchPacket: Hashable, Sendable {
-    /// The ID of the last write that the client has seen.
+    /// The zxid of the last write that the client has seen.
     package var lastZxid: Int64
     package var data: [NodePath]
     package var exists: [NodePath]

@@ -3,7 +3,7 @@ package import ZooKeeper
 /// A change to the tree, which the leader has prepared from a request. Every member applies the same changes in the
 /// same order, with the same results.
 package enum TreeChange: Hashable, Sendable {
-    /// `count` is the number of children that were ever created in the parent, including this one.
+    /// `count` is the number of children ever created under the parent, including this one.
     case create(NodePath, data: [UInt8], acl: [ACL], Lifetime, count: Int32)
     case delete(NodePath)
     case set(NodePath, data: [UInt8], version: Int32)
@@ -13,18 +13,18 @@ package enum TreeChange: Hashable, Sendable {
     /// `timeout` is the session timeout in milliseconds.
     case openSession(timeout: Int64)
     case closeSession
-    /// The request cannot be executed. A refusal has a place in the order of all writes, too.
+    /// The request was rejected. Like a successful write, a rejection occupies a position in the total order.
     case refusal(Refusal)
 }
 
-/// A change with its place in the order of all writes.
+/// A change together with its position in the total order of writes.
 package struct LoggedChange: Hashable, Sendable {
     package var zxid: Int64
-    /// The time of the change by the leader's clock, in milliseconds.
+    /// The time of the change on the leader's clock, in milliseconds.
     package var time: Int64
     package var session: Int64
     package var change: TreeChange
-    /// The request that waits for the answer.
+    /// The client request that awaits the result, if any.
     package var origin: Origin?
 
     package struct Origin: Hashable, Sendable {
@@ -46,8 +46,8 @@ package struct LoggedChange: Hashable, Sendable {
     }
 }
 
-/// A change that concerns watches, with the access rights of the znode and its parent: clients that may not read them
-/// get no event.
+/// A change that can trigger watches. It carries the ACLs of the znode and its parent, because clients without read
+/// permission do not receive the event.
 package struct TreeNews: Hashable, Sendable {
     package enum Kind: Hashable, Sendable { case created, deleted, dataChanged }
 

@@ -1,6 +1,6 @@
 package import ZooKeeper
 
-/// One znode: its data, its access rights, its children, and the values for its `Stat`.
+/// A znode, with its data, ACL, children and `Stat` fields.
 package struct Znode: Hashable, Sendable {
     package var data: [UInt8]
     package var acl: [ACL]
@@ -12,7 +12,7 @@ package struct Znode: Hashable, Sendable {
     package var mtime: Int64
     package var version: Int32 = 0
     package var aversion: Int32 = 0
-    /// The number of children that were ever created here, which is also the next sequence number.
+    /// The number of children ever created under this znode, which is also the next sequence number.
     package var childrenCreated: Int32 = 0
     package var children: Set<NodePath> = []
 
@@ -28,13 +28,13 @@ package struct Znode: Hashable, Sendable {
         let count = Int32(truncatingIfNeeded: children.count)
         return Stat(
             czxid: czxid, mzxid: mzxid, pzxid: pzxid, ctime: ctime, mtime: mtime, version: version,
-            // The servers count only creations, and derive the number of changes, which includes deletions, from that.
+            // The server counts only creations. It derives `cversion`, which also counts deletions, from that number.
             cversion: childrenCreated &* 2 &- count, aversion: aversion,
             ephemeralOwner: lifetime.ephemeralOwner, dataLength: Int32(truncatingIfNeeded: data.count),
             numChildren: count)
     }
 
-    /// The names of the children, sorted by their bytes. Real servers return them in no particular order.
+    /// The child names, sorted bytewise. Real servers return them in no particular order.
     package var childNames: [String] {
         children.map { String($0.name) }.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
     }
