@@ -8,13 +8,13 @@ public import ZooKeeperTestKit
 ///     let follower = try await partitionable.ensemble.followers()[0]
 ///     // connect to follower.connectString
 ///     await partitionable.isolate(follower)
-///     // the follower continues to answer reads, for up to `syncLimit` ticks
+///     // the follower keeps serving reads for up to `syncLimit` ticks
 ///     await partitionable.heal()
 /// }
 /// ```
 ///
-/// Clients connect directly to the members, so a member that is cut off from its peers still serves its clients. For
-/// faults between a client and a member, put a ``FaultProxy`` in front of the member.
+/// Clients connect directly to the members, so a member that is partitioned from its peers still serves its clients. To
+/// inject faults between a client and a member, put a ``FaultProxy`` in front of the member.
 ///
 /// All methods may be called from any task. Each returns once its change has taken effect.
 public final class PartitionableEnsemble: Sendable {
@@ -27,19 +27,22 @@ public final class PartitionableEnsemble: Sendable {
         self.links = links
     }
 
-    /// Starts an ensemble, runs `body` once all members serve and reach each other, and ends the ensemble in any case.
+    /// Starts an ensemble, runs `body` once all members are serving and connected to each other, and always shuts the
+    /// ensemble down afterwards.
     ///
-    /// When this returns or throws, all servers have ended, their directories are gone and the proxies are closed.
+    /// By the time this method returns or throws, all servers have exited, their directories have been removed and the
+    /// proxies are closed.
     ///
     /// - Parameters:
     ///   - size: The number of members, 2 to 9.
-    ///   - configuration: How the members are set up. Its `syncLimit` and `tickTime` determine how long a member that
-    ///     is cut off continues as if nothing had happened.
-    ///   - seed: The seed for the jitter of delays.
+    ///   - configuration: The configuration of the members. Its `syncLimit` and `tickTime` determine how long a
+    ///     partitioned member keeps running before it notices the partition.
+    ///   - seed: The random seed for delay jitter.
     ///   - isolation: The actor on which `body` runs.
-    ///   - body: The work with the ensemble. Do not use the ensemble or its members after it returns.
-    /// - Returns: What `body` returns.
-    /// - Throws: What `body` throws; `TestKitError` and `CancellationError` as `TestEnsemble.with` does.
+    ///   - body: The closure that uses the ensemble. Do not use the ensemble or its members after it returns.
+    /// - Returns: The value returned by `body`.
+    /// - Throws: Any error thrown by `body`, and `TestKitError` or `CancellationError` in the same cases as
+    ///   `TestEnsemble.with`.
     public static func with<R>(
         _ size: Int = 3,
         configuration: TestEnsemble.Configuration = .init(),
@@ -47,7 +50,7 @@ public final class PartitionableEnsemble: Sendable {
         isolation: isolated (any Actor)? = #isolation,
         _ body: (PartitionableEnsemble) async throws -> sending R
     ) async throws -> sending R {
-        // Checked first, since a proxy is created for each pair of members.
+        // Validate the size first, because proxies are created for every pair of members.
         try configuration.validate(size: size)
         return try await ProxyThread.with { eventLoop in
             let links = try await PeerLinks(members: size, seed: seed, on: eventLoop)
@@ -66,8 +69,8 @@ public final class PartitionableEnsemble: Sendable {
         }
     }
 
-    /// Cuts a member off from all others, in both directions: nothing arrives, and no connection is closed. What is
-    /// sent in the meantime is delivered after ``heal()``, as TCP would repeat it.
+    /// Partitions a member from all others in both directions. No data is delivered, but no connection is closed. Data
+    /// sent during the partition is delivered after ``heal()``, as if TCP had retransmitted it.
     public func isolate(_ member: TestServer) async {
         for peer in ensemble.members where peer !== member {
             await freeze(from: member, to: peer)
@@ -75,19 +78,20 @@ public final class PartitionableEnsemble: Sendable {
         }
     }
 
-    /// Holds back everything that `sender` sends to `receiver`, until ``heal()``.
+    /// Buffers all traffic from `sender` to `receiver` until ``heal()`` is called.
     public func freeze(from sender: TestServer, to receiver: TestServer) async {
         await links.change(from: sender.memberNumber, to: receiver.memberNumber) { await $0.freeze($1) }
     }
 
-    /// Delays everything that `sender` sends to `receiver`. From the leader to a follower, that includes its pings;
-    /// from a follower to the leader, the news of the sessions that it has heard from. A delay of zero ends this.
+    /// Delays all traffic from `sender` to `receiver`. From the leader to a follower, this includes the leader's pings.
+    /// From a follower to the leader, it includes the reports of which sessions are active. Pass zero to remove the
+    /// delay.
     ///
     /// - Parameters:
-    ///   - delay: The time from the arrival at the proxy to the departure.
-    ///   - jitter: The largest random time that is added to the delay.
+    ///   - delay: How long the proxy holds data before forwarding it.
+    ///   - jitter: The maximum random amount added to the delay.
     ///   - sender: The member whose packets are delayed.
-    ///   - receiver: The member that receives them late.
+    ///   - receiver: The member to which the packets are addressed.
     public func delay(
         _ delay: Duration, jitter: Duration = .zero, from sender: TestServer, to receiver: TestServer
     ) async {
@@ -101,10 +105,10 @@ public final class PartitionableEnsemble: Sendable {
         await links.change(from: member.memberNumber, to: peer.memberNumber) { proxy, _ in await proxy.cut() }
     }
 
-    /// Waits until so many connections for elections are open between the members, through the proxies.
+    /// Waits until exactly `count` election connections are open through the proxies.
     func untilElectionConnections(_ count: Int) async { await links.untilElectionConnections(count) }
 
-    /// Ends all faults, so that every member reaches every other one without delay.
+    /// Clears all faults, so that all members can reach each other without delay.
     public func heal() async {
         await links.pass()
     }

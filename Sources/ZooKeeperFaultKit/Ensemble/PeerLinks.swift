@@ -4,7 +4,7 @@ import ZooKeeperTestKit
 /// The proxies between the members of an ensemble. Each member reaches every other one through two proxies: one for its
 /// quorum port and one for its election port.
 final class PeerLinks: Sendable {
-    /// Two members, by their numbers, which start from 1.
+    /// An ordered pair of member numbers, which start from 1.
     private struct Link: Hashable {
         /// The member that connects.
         var from: Int
@@ -35,7 +35,7 @@ final class PeerLinks: Sendable {
         self.links = links
     }
 
-    /// The route that connects the proxies to the members, and tells the members the addresses of the proxies.
+    /// A route that points each proxy at its target member and returns the proxies' addresses for the members to use.
     var route: QuorumPorts.Route {
         { [links] from, to, direct in
             guard let proxies = links[Link(from: from, to: to)] else { return direct }
@@ -46,7 +46,7 @@ final class PeerLinks: Sendable {
         }
     }
 
-    /// Applies `change` to the direction from `sender` to `receiver`, whichever of the two has made the connection.
+    /// Applies `change` to the traffic from `sender` to `receiver`, regardless of which member opened the connection.
     func change(
         from sender: Int?, to receiver: Int?, _ change: (FaultProxy, Directions) async -> Void
     ) async {
@@ -55,7 +55,7 @@ final class PeerLinks: Sendable {
         for proxy in links[Link(from: receiver, to: sender)]?.both ?? [] { await change(proxy, .toClient) }
     }
 
-    /// Waits until so many connections for elections are open through the proxies.
+    /// Waits until exactly `count` election connections are open through the proxies.
     func untilElectionConnections(_ count: Int) async {
         let proxies = links.values.map(\.election)
         await withTaskGroup { group in

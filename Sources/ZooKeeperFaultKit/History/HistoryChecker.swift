@@ -1,6 +1,6 @@
 import ZooKeeperLocks
 
-/// A checker for the history of a lock, which relies on nothing but the recorded events.
+/// Checks a lock's history for violations, using only the recorded events.
 ///
 /// ```swift
 /// let verdict = HistoryChecker().verdict(on: recorder.history)
@@ -10,23 +10,26 @@ public struct HistoryChecker: Hashable, Sendable {
     public typealias Rule = HistoryVerdict.Rule
     typealias Violation = HistoryVerdict.Violation
 
-    /// The rules to check. Leave out those that the run breaks on purpose. If a znode is deleted by hand, for example,
-    /// its holder believes in its lease until it learns of the deletion.
+    /// The rules to check. Omit any that the test violates on purpose. For example, if a znode is deleted manually, its
+    /// holder considers the lease valid until it is notified of the deletion.
     public var rules = Set(Rule.allCases)
-    /// How many permits there are. The leases that claim to be valid at an instant may not have more than that.
+    /// The total number of permits. The leases that report being valid at any one instant must not hold more than this.
     ///
-    /// One, the default, is a lock with one holder at a time. For a semaphore, name its permits. For a read/write lock,
-    /// name more than it has readers, and give each writer all of them. Holders that share a lock are told of their
-    /// grants in any order, so leave out the rules `tokenOrder` and `fifo` for those.
+    /// The default of 1 describes an exclusive lock. For a semaphore, use its permit count. For a read-write lock, use
+    /// a number larger than the number of readers, and have each writer take all of the permits. Holders that share a
+    /// lock are notified of their grants in arbitrary order, so omit the `tokenOrder` and `fifo` rules for shared
+    /// locks.
     public var permits = 1
-    /// How long an acquire may take; `nil` if it only has to end within the history.
+    /// The maximum time that an acquire may take, or `nil` if it only has to finish before the history ends.
     public var patience: Duration?
-    /// How late the events at the leader may have been observed. A contender that gave up counts as waiting only until
-    /// this long before the deletion of its znode was observed.
+    /// The maximum delay between an event at the leader and its observation. A contender that stopped waiting is
+    /// treated as having left the queue this long before the deletion of its znode was observed.
     public var observationLag = Duration.milliseconds(50)
 
     public init() {}
 
+    /// Checks a history against the rules.
+    ///
     /// - Parameter history: The history to check. Its events may be in any order.
     public func verdict(on history: LockHistory) -> HistoryVerdict {
         let run = HistoryRun(history)
@@ -69,7 +72,7 @@ public struct HistoryChecker: Hashable, Sendable {
     private func fifo(_ run: HistoryRun) -> [Violation] {
         var violations: [(start: ContinuousClock.Instant, violation: Violation)] = []
         var places = run.places(lag: observationLag)[...]
-        /// Of the places with a smaller `czxid` than the token of the hold, the one whose contender waited longest.
+        /// Among the queue entries whose `czxid` is smaller than the hold's token, the one that left the queue last.
         var last: HistoryRun.Place?
         for hold in run.holds.sorted(by: { $0.token < $1.token }) {
             while let next = places.first, next.czxid < hold.token.rawValue {
@@ -86,11 +89,11 @@ public struct HistoryChecker: Hashable, Sendable {
         var violations: [Violation] = []
         var open: [HistoryRun.Claim] = []
         for claim in run.claims {
-            // A claim that ends at the very instant at which the next one begins does not overlap it.
+            // A validity period that ends at exactly the instant when the next one begins does not overlap it.
             open.removeAll { $0.end.map { $0 <= claim.start } ?? false }
             let taken = open.reduce(0) { $0 + ($1.contender == claim.contender ? 0 : $1.contender.permits) }
-            let isTooMuch = taken + claim.contender.permits > permits
-            for other in open where isTooMuch && other.contender != claim.contender {
+            let exceedsPermits = taken + claim.contender.permits > permits
+            for other in open where exceedsPermits && other.contender != claim.contender {
                 let end = [other.end, claim.end].compactMap { $0 }.min() ?? run.end
                 violations.append(.overlap(other.contender, claim.contender, for: max(.zero, end - claim.start)))
             }
@@ -102,7 +105,7 @@ public struct HistoryChecker: Hashable, Sendable {
     private func stuckWaiters(_ run: HistoryRun) -> [Violation] {
         run.waits.compactMap { wait in
             if let end = wait.end, patience.map({ end - wait.start <= $0 }) ?? true { return nil }
-            // The wait is not over, and may still end in time.
+            // The wait is still in progress and may yet finish within the limit.
             if wait.end == nil, let patience, run.end - wait.start <= patience { return nil }
             return .stuckWaiter(wait.contender, since: wait.start)
         }

@@ -1,16 +1,16 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A history in order of time: who waited for how long, and who held the lock with which claims.
+/// A history sorted by time and reduced to waits, holds and the periods in which each lease reported being valid.
 struct HistoryRun {
     typealias Instant = ContinuousClock.Instant
     typealias Contender = LockHistory.Contender
 
-    /// A period in which a lease claimed to be valid.
+    /// A period in which a lease reported being valid.
     struct Claim {
         var contender: Contender
         var start: Instant
-        /// The end of the period; `nil` if it was never seen to end.
+        /// The end of the period, or `nil` if no end was recorded.
         var end: Instant?
     }
 
@@ -18,39 +18,38 @@ struct HistoryRun {
         var contender: Contender
         var token: FencingToken
         var start: Instant
-        /// The ends of the lease that were announced, and when. Each announcement replaces the one before it.
-        var deadlines: [(told: Instant, until: Instant?)]
+        /// The lease deadlines and the times at which they were reported. Each deadline replaces the previous one.
+        var deadlines: [(notifiedAt: Instant, until: Instant?)]
         var wasCancelled = false
-        /// When the body was told to stop, or when the body or the lease ended, whichever came first.
+        /// When the body was cancelled, the body finished or the lease ended, whichever came first.
         var stopped: Instant?
-        /// When the lease stopped claiming to be valid: its body ended, it was released or lost, or its process was
-        /// killed.
-        var over: Instant?
+        /// When the hold ended, because the body finished, the lease was released or lost, or the process was killed.
+        var endedAt: Instant?
         var bodyEnded: Instant?
         /// When the deletion of the contender's znode was observed at the leader.
         var deleted: Instant?
 
-        /// The periods in which the lease claimed to be valid, in order.
+        /// The periods in which the lease reported being valid, in order.
         var claims: [Claim] {
             var claims: [Claim] = []
-            for (told, until) in deadlines {
-                if let over, told >= over { break }
-                let end = [until, over].compactMap { $0 }.min()
-                if let last = claims.last, last.end.map({ told <= $0 }) ?? true {
+            for (notifiedAt, until) in deadlines {
+                if let endedAt, notifiedAt >= endedAt { break }
+                let end = [until, endedAt].compactMap { $0 }.min()
+                if let last = claims.last, last.end.map({ notifiedAt <= $0 }) ?? true {
                     claims[claims.count - 1].end = end
                 } else {
-                    claims.append(Claim(contender: contender, start: told, end: end))
+                    claims.append(Claim(contender: contender, start: notifiedAt, end: end))
                 }
             }
             return claims.filter { claim in claim.end.map { $0 > claim.start } ?? true }
         }
 
-        /// Returns the first announced end of the lease, up to `end`, that was neither extended in time nor preceded by
-        /// a stop.
+        /// Returns the first lease deadline, no later than `end`, that passed before the lease was renewed or the
+        /// holder was stopped.
         func missedDeadline(upTo end: Instant) -> Instant? {
             for (index, deadline) in deadlines.enumerated() {
                 guard let until = deadline.until, until <= end else { continue }
-                let next = index + 1 < deadlines.count ? deadlines[index + 1].told : nil
+                let next = index + 1 < deadlines.count ? deadlines[index + 1].notifiedAt : nil
                 if let next, next <= until { continue }
                 if let stopped, stopped <= until { return nil }
                 return until
@@ -62,21 +61,21 @@ struct HistoryRun {
     struct Wait {
         var contender: Contender
         var start: Instant
-        /// When the contender was told the outcome; `nil` if it never was.
+        /// When the contender was notified of the outcome, or `nil` if it never was.
         var end: Instant?
     }
 
-    /// What a contender was told about its entry.
+    /// A queue entry, as reported to its contender.
     struct Entry {
         var node: NodePath
         var czxid: Int64
-        var told: Instant
+        var notifiedAt: Instant
     }
 
     struct Place {
         var contender: Contender
         var czxid: Int64
-        /// When the contender left the queue or was granted the lock; `nil` if it did neither.
+        /// When the contender left the queue or was granted the lock, or `nil` if neither happened.
         var left: Instant?
 
         func waits(at instant: Instant) -> Bool { left.map { $0 > instant } ?? true }
@@ -87,9 +86,9 @@ struct HistoryRun {
         }
     }
 
-    /// The holds, sorted by their start.
+    /// The holds, sorted by start time.
     private(set) var holds: [Hold] = []
-    /// The waits, sorted by their start.
+    /// The waits, sorted by start time.
     private(set) var waits: [Wait] = []
     private(set) var writes: [(token: FencingToken, isAccepted: Bool)] = []
     /// The last instant of the history, or the current instant if the history is empty.
@@ -97,8 +96,8 @@ struct HistoryRun {
     private var entries: [Contender: [Entry]] = [:]
     private var created: Set<NodePath> = []
     private var deleted: [NodePath: Instant] = [:]
-    private var holdOf: [Contender: Int] = [:]
-    private var waitOf: [Contender: Int] = [:]
+    private var holdIndex: [Contender: Int] = [:]
+    private var waitIndex: [Contender: Int] = [:]
     private var crashed: Set<Contender> = []
 
     init(_ history: LockHistory) {
@@ -119,13 +118,13 @@ struct HistoryRun {
             startWait(contender, instant)
         case .entered(let contender, let node, let czxid):
             startWait(contender, instant)
-            // A contender that looks at the queue again is told about the same entry once more.
+            // A contender that lists the queue again reports the same entry a second time. Ignore the duplicate.
             guard entries[contender]?.last?.czxid != czxid else { break }
-            entries[contender, default: []].append(Entry(node: node, czxid: czxid, told: instant))
+            entries[contender, default: []].append(Entry(node: node, czxid: czxid, notifiedAt: instant))
         case .granted(let contender, let token, let validUntil):
             startWait(contender, instant)
             endWait(contender, instant)
-            holdOf[contender] = holds.count
+            holdIndex[contender] = holds.count
             holds.append(Hold(contender: contender, token: token, start: instant, deadlines: [(instant, validUntil)]))
         case .renewed(let contender, let validUntil):
             change(contender) { $0.deadlines.append((instant, validUntil)) }
@@ -156,32 +155,32 @@ struct HistoryRun {
     }
 
     private mutating func startWait(_ contender: Contender, _ instant: Instant) {
-        guard waitOf[contender] == nil else { return }
-        waitOf[contender] = waits.count
+        guard waitIndex[contender] == nil else { return }
+        waitIndex[contender] = waits.count
         waits.append(Wait(contender: contender, start: instant))
     }
 
     private mutating func endWait(_ contender: Contender, _ instant: Instant) {
-        guard let index = waitOf[contender] else { return }
+        guard let index = waitIndex[contender] else { return }
         waits[index].end = waits[index].end ?? instant
     }
 
     private mutating func change(_ contender: Contender, _ change: (inout Hold) -> Void) {
-        guard let index = holdOf[contender] else { return }
+        guard let index = holdIndex[contender] else { return }
         change(&holds[index])
     }
 
     private mutating func endHold(_ contender: Contender, _ instant: Instant) {
         change(contender) {
             $0.stopped = $0.stopped ?? instant
-            $0.over = $0.over ?? instant
+            $0.endedAt = $0.endedAt ?? instant
         }
     }
 
-    /// All claims, sorted by their start.
+    /// All validity periods, sorted by start time.
     var claims: [Claim] { holds.flatMap(\.claims).sorted { $0.start < $1.start } }
 
-    /// The longest time for which somebody waited and no lease claimed to be valid.
+    /// The longest period in which a contender was waiting while no lease reported being valid.
     var longestGap: Duration {
         var changes: [(instant: Instant, waiting: Int, holding: Int)] = []
         for wait in waits { changes += [(wait.start, 1, 0), (wait.end ?? end, -1, 0)] }
@@ -192,7 +191,7 @@ struct HistoryRun {
         for (index, change) in changes.enumerated() {
             waiting += change.waiting
             holding += change.holding
-            // What happens at the same instant counts as one change.
+            // Apply all changes at the same instant before evaluating the state.
             if index + 1 < changes.count, changes[index + 1].instant == change.instant { continue }
             if waiting > 0, holding == 0 {
                 start = start ?? change.instant
@@ -204,28 +203,28 @@ struct HistoryRun {
         return longest
     }
 
-    /// Returns the places whose end is known or that were kept until the end of the history, sorted by `czxid`.
+    /// Returns the queue positions whose end is known or that lasted until the end of the history, sorted by `czxid`.
     func places(lag: Duration) -> [Place] {
         entries.flatMap { contender, entries -> [Place] in
-            let granted = holdOf[contender].map { holds[$0].start }
-            let hasEnded = crashed.contains(contender) || waitOf[contender].flatMap { waits[$0].end } != nil
+            let granted = holdIndex[contender].map { holds[$0].start }
+            let hasEnded = crashed.contains(contender) || waitIndex[contender].flatMap { waits[$0].end } != nil
             return entries.enumerated().compactMap { index, entry -> Place? in
                 let isLast = index == entries.count - 1
                 let seen = deleted[entry.node].map { $0 - lag }
-                // A contender that enters again has lost its earlier place by then.
-                let gone = isLast ? seen : seen.map { min($0, entries[index + 1].told) }
-                // A contender that was granted the lock waited until then. What happened to its znode later does not
-                // matter here.
+                // A contender that rejoins the queue has lost its previous position by that time.
+                let lostAt = isLast ? seen : seen.map { min($0, entries[index + 1].notifiedAt) }
+                // A contender that was granted the lock waited until the grant. Its znode's later deletion is
+                // irrelevant.
                 if isLast, let granted { return Place(contender: contender, czxid: entry.czxid, left: granted) }
-                // Nobody saw when this place was lost, so it is left out.
-                if gone == nil, !isLast || hasEnded { return nil }
-                return Place(contender: contender, czxid: entry.czxid, left: gone)
+                // Omit the position, because the time at which it was lost was not observed.
+                if lostAt == nil, !isLast || hasEnded { return nil }
+                return Place(contender: contender, czxid: entry.czxid, left: lostAt)
             }
         }.sorted { $0.czxid < $1.czxid }
     }
 
-    /// The znodes that were observed at the leader and stayed, although their contenders neither wait nor hold the
-    /// lock.
+    /// The znodes that were observed at the leader and never deleted, even though their contenders are neither waiting
+    /// for nor holding the lock.
     var orphans: [NodePath] {
         var used: Set<NodePath> = []
         for (contender, entries) in entries where isActive(contender) {
@@ -235,7 +234,7 @@ struct HistoryRun {
     }
 
     private func isActive(_ contender: Contender) -> Bool {
-        if let index = holdOf[contender] { return holds[index].over == nil }
-        return waitOf[contender].map { waits[$0].end == nil } ?? false
+        if let index = holdIndex[contender] { return holds[index].endedAt == nil }
+        return waitIndex[contender].map { waits[$0].end == nil } ?? false
     }
 }

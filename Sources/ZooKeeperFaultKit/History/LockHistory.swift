@@ -2,18 +2,18 @@ import Locking
 public import ZooKeeper
 public import ZooKeeperLocks
 
-/// The history of one lock during a run, as seen by all participants. A ``HistoryChecker`` judges it.
+/// The events that all participants recorded for one lock during a test run. Check it with a ``HistoryChecker``.
 ///
-/// All instants are those of the `ContinuousClock` of one machine, so they can be compared across its processes.
+/// All instants come from one machine's `ContinuousClock`, so they are comparable across processes on that machine.
 public struct LockHistory: Hashable, Sendable {
-    /// One attempt to acquire the lock, from the call to its end. The next attempt of the same task is another
-    /// contender.
+    /// A single attempt to acquire the lock, from the call until it finishes. Each further attempt by the same task is
+    /// a separate contender.
     public struct Contender: Hashable, Sendable, ExpressibleByStringLiteral, CustomStringConvertible {
         public let name: String
-        /// How much of the lock the contender takes; see ``HistoryChecker/permits``.
+        /// The number of permits that the contender takes; see ``HistoryChecker/permits``.
         public let permits: Int
 
-        /// Creates a contender that takes one permit: all that there is of a lock with one holder at a time.
+        /// Creates a contender that takes one permit, which for an exclusive lock is the whole lock.
         public init(_ name: String) {
             self.init(name, permits: 1)
         }
@@ -31,17 +31,17 @@ public struct LockHistory: Hashable, Sendable {
     }
 
     public enum Kind: Hashable, Sendable {
-        /// The contender asked for the lock.
+        /// The contender requested the lock.
         case asked(Contender)
-        /// The contender has an entry in the queue. If its session expires and it enters again, this is recorded again,
-        /// and the earlier entry is void.
+        /// The contender joined the queue. If its session expires and it rejoins, this event is recorded again and
+        /// supersedes the earlier entry.
         case entered(Contender, node: NodePath, czxid: Int64)
-        /// The contender was granted the lock. `validUntil` is the end of the lease that was announced; `nil` if there
-        /// was none, and the lease is valid until an event ends it.
+        /// The contender was granted the lock. `validUntil` is the reported lease deadline. If it is `nil`, the lease
+        /// has no deadline and stays valid until another event ends it.
         case granted(Contender, token: FencingToken, validUntil: ContinuousClock.Instant?)
         /// The lease was extended.
         case renewed(Contender, validUntil: ContinuousClock.Instant)
-        /// The body was told to stop.
+        /// The body was cancelled.
         case cancelled(Contender)
         /// The holder has finished its work under the lock. This is recorded before the release.
         case bodyEnded(Contender)
@@ -49,7 +49,7 @@ public struct LockHistory: Hashable, Sendable {
         case released(Contender)
         /// The lease reported that it had ended without a release.
         case lost(Contender)
-        /// The acquire ended without the lock: it was cancelled, timed out, or failed.
+        /// The acquire finished without the lock, because it was cancelled, timed out or failed.
         case gaveUp(Contender)
         /// The contender's process was killed.
         case crashed(Contender)
@@ -57,8 +57,7 @@ public struct LockHistory: Hashable, Sendable {
         case nodeCreated(NodePath)
         /// The deletion of a contender's znode was observed at the leader.
         case nodeDeleted(NodePath)
-        /// A write reached the resource that the lock protects, which accepted or refused it because of its fencing
-        /// token.
+        /// A write reached the protected resource, which accepted or rejected it based on its fencing token.
         case write(token: FencingToken, accepted: Bool)
     }
 
@@ -83,7 +82,7 @@ public struct LockHistory: Hashable, Sendable {
 }
 
 extension LockHistory {
-    /// A recorder that many tasks can use at once.
+    /// A history recorder that many tasks can use concurrently.
     public final class Recorder: Sendable {
         private let state = Locked(LockHistory())
 
@@ -97,8 +96,8 @@ extension LockHistory {
         /// The history that has been recorded so far.
         public var history: LockHistory { state.withLock { $0 } }
 
-        /// Records the creation and deletion of znodes below the lock's path, until the calling task is cancelled.
-        /// Connect `client` only to the leader, since other members may be behind. A znode that is created and deleted
+        /// Records the creation and deletion of znodes under the lock's path until the calling task is cancelled.
+        /// Connect `client` only to the leader, because other members may lag. A znode that is created and deleted
         /// between two reads is not recorded.
         ///
         /// - Throws: `ZooKeeperError` if the path does not exist or cannot be read.

@@ -1,16 +1,16 @@
-/// The conditions for bytes that travel in one direction.
+/// The simulated network conditions for one direction of a connection.
 struct Conditions: Hashable, Sendable {
-    /// The time from the arrival at the proxy to the departure.
+    /// How long the proxy holds data before forwarding it.
     var delay = Duration.zero
-    /// The largest random time that is added to the delay of each piece.
+    /// The maximum random amount added to the delay of each chunk.
     var jitter = Duration.zero
-    /// The largest number of bytes that depart each second; `nil` for no limit.
+    /// The maximum number of bytes forwarded per second, or `nil` for no limit.
     var bytesPerSecond: Int?
-    /// Whether nothing departs, and everything that arrives is kept.
+    /// Whether forwarding is suspended. Incoming data is buffered in the meantime.
     var isFrozen = false
 }
 
-/// The conditions of both directions.
+/// The network conditions for both directions.
 struct ConditionsBothWays: Hashable, Sendable {
     var toServer = Conditions()
     var toClient = Conditions()

@@ -1,9 +1,9 @@
 import NIOCore
 
-/// One connection of a client in terms of ZooKeeper's protocol: which frame of the server answers which request.
+/// Parses the ZooKeeper protocol on one client connection, matching each server frame to its request.
 ///
-/// The first frame in each direction is the handshake. Every other one begins with a number, the `xid`: that of the
-/// request, or a special one (`ClientCnxn` of the Java client, `zookeeper.c` of the C client).
+/// The first frame in each direction is the handshake. Every later frame begins with an `xid`, which is either a
+/// request number or a reserved value (see `ClientCnxn` in the Java client or `zookeeper.c` in the C client).
 struct Conversation {
     struct Piece: Equatable {
         var bytes: ByteBuffer
@@ -11,12 +11,13 @@ struct Conversation {
     }
 
     enum Kind: Equatable {
-        /// The answer to a request, other than the client's housekeeping.
+        /// The response to an application request, as opposed to the client's housekeeping traffic.
         case reply(Opcode)
         case watchEvent
-        /// The handshake, pings, credentials, watches that are set again after a reconnect.
+        /// The response to the handshake, a ping, an authentication request or the restoring of watches after a
+        /// reconnect.
         case housekeeping
-        /// Not a frame of ZooKeeper's protocol.
+        /// Data that is not a ZooKeeper protocol frame.
         case foreign
     }
 
@@ -24,7 +25,7 @@ struct Conversation {
     private var replies = FrameSplitter()
     private var isRequestHandshakeDone = false
     private var isReplyHandshakeDone = false
-    /// The requests that are not answered yet, by `xid`.
+    /// The requests that await a response, keyed by `xid`.
     private var pending: [Int32: Opcode] = [:]
 
     private enum SpecialXID {
@@ -46,11 +47,11 @@ struct Conversation {
             else { continue }
             pending[xid] = Opcode(rawValue: opcode)
         }
-        // The bytes are not needed, since nothing of this stream is parsed from here on.
+        // Discard the buffered bytes, because the rest of this stream will not be parsed.
         if requests.isForeign { _ = requests.takeRest() }
     }
 
-    /// Takes bytes from the server, and returns the frames that are complete.
+    /// Consumes bytes from the server and returns the complete frames.
     mutating func reply(_ bytes: ByteBuffer) -> [Piece] {
         guard !requests.isForeign, !replies.isForeign else {
             return foreign(replies.takeRest()) + foreign(bytes)
@@ -61,7 +62,7 @@ struct Conversation {
         return replies.isForeign ? pieces + foreign(replies.takeRest()) : pieces
     }
 
-    /// Returns what is left of the server's bytes at the end of its stream.
+    /// Returns any bytes still buffered when the server's stream ends.
     mutating func replyEnded() -> [Piece] { foreign(replies.takeRest()) }
 
     private func foreign(_ bytes: ByteBuffer) -> [Piece] {
@@ -82,6 +83,6 @@ struct Conversation {
 }
 
 extension ByteBuffer {
-    /// The number that a frame of ZooKeeper's protocol begins with, after its length.
+    /// The `xid` of a ZooKeeper protocol frame, which follows the length prefix.
     fileprivate var xid: Int32? { getInteger(at: readerIndex + 4, as: Int32.self) }
 }

@@ -15,11 +15,11 @@ public struct Directions: OptionSet, Hashable, Sendable {
 
 /// The connections through a proxy that a fault applies to.
 public enum Reach: Hashable, Sendable {
-    /// The connections that are open, and all later ones.
+    /// The connections that are currently open, and all future ones.
     case all
-    /// Only the connections that are open. A client that reconnects is not affected.
+    /// Only the connections that are currently open. A client that reconnects is not affected.
     case open
-    /// Only later connections.
+    /// Only future connections.
     case new
 
     var includesOpen: Bool { self != .new }
@@ -31,6 +31,4 @@ enum Side: Hashable, Sendable {
     case client, server
 
     var other: Side { self == .client ? .server : .client }
-    /// The direction of what this end sends.
-    var outward: Directions { self == .client ? .toServer : .toClient }
 }

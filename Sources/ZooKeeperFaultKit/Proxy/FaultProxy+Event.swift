@@ -2,24 +2,24 @@ import Locking
 import ZooKeeper
 
 extension FaultProxy {
-    /// An event at a proxy. Connections are numbered from 1, in the order in which they were accepted.
+    /// An event reported by a proxy. Connections are numbered from 1, in the order in which they were accepted.
     public enum Event: Hashable, Sendable {
         case opened(connection: Int)
         /// Both ends of the connection are closed.
         case closed(connection: Int)
-        /// A connection was accepted and closed at once, as with ``FaultProxy/Refusal/afterAccept``.
+        /// A connection was accepted and immediately closed, as with ``FaultProxy/Refusal/afterAccept``.
         case refused
-        /// A watch event for the client of this connection arrived from the server.
+        /// The server sent a watch event to the client on this connection.
         case watchEvent(connection: Int)
         case replyDropped(DroppedReply)
     }
 
-    /// A reply that was dropped, so that it did not reach its client.
+    /// A reply that the proxy dropped before it reached the client.
     public struct DroppedReply: Hashable, Sendable {
         public let connection: Int
-        /// The number of matching replies since the call of ``FaultProxy/dropReply(_:to:)``, including this one.
+        /// The number of matching replies since ``FaultProxy/dropReply(_:to:)`` was called, including this one.
         public let number: Int
-        /// The kind of the request that was answered. The server has executed the request.
+        /// The opcode of the request that this reply belonged to. The server has executed the request.
         public let opcode: Opcode
 
         public init(connection: Int, number: Int, opcode: Opcode) {
@@ -29,27 +29,27 @@ extension FaultProxy {
         }
     }
 
-    /// Counters of what has passed through a proxy since it started.
+    /// Traffic counters for a proxy, accumulated since it started.
     public struct Counters: Hashable, Sendable {
-        /// The number of connections that were accepted, without those that were refused.
+        /// The number of accepted connections, excluding refused ones.
         public internal(set) var connections = 0
         /// The number of connections that are open.
         public internal(set) var openConnections = 0
         /// The number of connections that were closed because of ``FaultProxy/Refusal/afterAccept``. Those that fail
         /// because of ``FaultProxy/Refusal/atConnect`` never reach the proxy, and are not counted.
         public internal(set) var refused = 0
-        /// The number of bytes that were passed on to the target.
+        /// The number of bytes forwarded to the target.
         public internal(set) var bytesToServer = 0
-        /// The number of bytes that were passed on to clients.
+        /// The number of bytes forwarded to clients.
         public internal(set) var bytesToClient = 0
-        /// The number of replies to clients' requests that arrived from the server, including dropped ones. Handshakes,
-        /// pings, watch events and the like do not count.
+        /// The number of replies that the server sent to client requests, including dropped ones. Handshakes, pings,
+        /// watch events and similar traffic are not counted.
         public internal(set) var replies = 0
         public internal(set) var repliesDropped = 0
     }
 }
 
-/// The counters and events of a proxy, for any task.
+/// A proxy's counters and event streams. Safe to use from any task.
 final class Report: Sendable {
     typealias Event = FaultProxy.Event
 
@@ -57,7 +57,7 @@ final class Report: Sendable {
         var counters = FaultProxy.Counters()
         var subscribers: [Int: AsyncStream<Event>.Continuation] = [:]
         var nextSubscriber = 0
-        var isOver = false
+        var isFinished = false
     }
 
     private let state = Locked(State())
@@ -73,11 +73,11 @@ final class Report: Sendable {
         for subscriber in subscribers { subscriber.yield(event) }
     }
 
-    /// Returns a stream of the events from this call until the end of the proxy.
+    /// Returns a stream of the events that occur from now until the proxy closes.
     func events() -> AsyncStream<Event> {
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self)
         let key = state.withLock { state -> Int? in
-            guard !state.isOver else { return nil }
+            guard !state.isFinished else { return nil }
             state.nextSubscriber += 1
             state.subscribers[state.nextSubscriber] = continuation
             return state.nextSubscriber
@@ -94,7 +94,7 @@ final class Report: Sendable {
 
     func finish() {
         let subscribers = state.withLock { state in
-            state.isOver = true
+            state.isFinished = true
             defer { state.subscribers = [:] }
             return Array(state.subscribers.values)
         }

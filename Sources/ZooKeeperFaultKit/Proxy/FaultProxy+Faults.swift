@@ -1,8 +1,8 @@
 import ZooKeeper
 
 extension FaultProxy {
-    /// Ends all faults, for all connections: new connections are accepted, data that was delayed or kept is delivered,
-    /// and no reply is dropped.
+    /// Clears all faults on all connections. The proxy accepts new connections, delivers any delayed or buffered data,
+    /// and cancels a pending reply drop.
     public func pass() async {
         await complete { core in
             core.arm(nil)
@@ -11,16 +11,16 @@ extension FaultProxy {
         }
     }
 
-    /// Closes every open connection, and drops the data that is under way. Clients may connect again. Returns when all
-    /// connections are closed.
+    /// Closes every open connection and discards in-flight data. Clients may reconnect. Returns once all connections
+    /// are closed.
     ///
-    /// - Parameter reset: Whether both ends see a TCP reset instead of an orderly end.
+    /// - Parameter reset: Whether both ends see a TCP reset instead of a graceful close.
     public func cut(reset: Bool = false) async {
         await complete { $0.cut(reset: reset) }
     }
 
-    /// Refuses new connections until ``accept()`` or ``pass()``. Open connections are not affected; ``cut(reset:)``
-    /// closes those.
+    /// Refuses new connections until ``accept()`` or ``pass()`` is called. Open connections are not affected; use
+    /// ``cut(reset:)`` to close them.
     public func refuse(_ refusal: Refusal = .atConnect) async {
         await complete { $0.refuse(refusal) }
     }
@@ -31,12 +31,12 @@ extension FaultProxy {
         await complete { $0.refuse(nil) }
     }
 
-    /// Delays everything that passes through the proxy. A delay of zero ends this. Data that is already under way
-    /// departs at its old time or after the new delay, whichever is sooner. The order is kept.
+    /// Delays all traffic through the proxy. Pass zero to remove the delay. Data already in flight is forwarded at its
+    /// original time or after the new delay, whichever is sooner. Byte order is preserved.
     ///
     /// - Parameters:
-    ///   - delay: The time from the arrival at the proxy to the departure.
-    ///   - jitter: The largest random time that is added to the delay. It is chosen for each piece that arrives, from
+    ///   - delay: How long the proxy holds data before forwarding it.
+    ///   - jitter: The maximum random amount added to the delay. A new value is drawn for each incoming chunk, using
     ///     the proxy's seed.
     ///   - directions: The directions that are affected.
     ///   - reach: The connections that are affected.
@@ -49,43 +49,44 @@ extension FaultProxy {
         }
     }
 
-    /// Limits the number of bytes that pass each second, for each connection and each direction separately.
+    /// Limits bandwidth. The limit applies separately to each connection and each direction.
     ///
     /// - Parameters:
-    ///   - bytesPerSecond: At least 1; `nil` for no limit.
+    ///   - bytesPerSecond: The limit, at least 1, or `nil` for no limit.
     ///   - directions: The directions that are affected.
     ///   - reach: The connections that are affected.
     public func limit(bytesPerSecond: Int?, _ directions: Directions = .both, on reach: Reach = .all) async {
         await change(directions, reach) { $0.bytesPerSecond = bytesPerSecond.map { max(1, $0) } }
     }
 
-    /// Delivers nothing, like a network that loses every packet. Bytes, and also the news that an end was closed, are
-    /// kept until ``thaw(_:on:)``, or dropped by ``cut(reset:)``. A connection that is made while the direction to the
-    /// server is frozen reaches the server after the thaw.
+    /// Stops forwarding data, to simulate a network that loses every packet. Data and connection closes are buffered
+    /// until ``thaw(_:on:)`` delivers them or ``cut(reset:)`` discards them. A connection opened while the direction to
+    /// the server is frozen does not reach the server until that direction is thawed.
     ///
     /// - Parameters:
-    ///   - directions: The directions that are affected. A single one makes a half-open connection.
+    ///   - directions: The directions that are affected. Freezing only one simulates a half-open connection.
     ///   - reach: The connections that are affected.
     public func freeze(_ directions: Directions = .both, on reach: Reach = .all) async {
         await change(directions, reach) { $0.isFrozen = true }
     }
 
-    /// Delivers what ``freeze(_:on:)`` has kept, and everything after it.
+    /// Delivers the data buffered since ``freeze(_:on:)`` and resumes forwarding.
     public func thaw(_ directions: Directions = .both, on reach: Reach = .all) async {
         await change(directions, reach) { $0.isFrozen = false }
     }
 
-    /// Drops one reply and closes its connection: the server has executed the request, but the client sees a lost
-    /// connection. The replies before it are delivered. Requests that the client sent after it may have been executed,
-    /// too.
+    /// Drops one reply and closes its connection, so that the client sees a connection loss although the server has
+    /// executed the request. Earlier replies are delivered. Requests that the client sent later may also have been
+    /// executed.
     ///
-    /// Only replies to requests count, not those to the handshake, to pings, to credentials and to watches that are set
-    /// again after a reconnect, nor watch events. There is one drop at a time: a new one replaces the one before it.
+    /// Only replies to application requests are counted. Watch events are ignored, as are replies to the handshake, to
+    /// pings, to authentication and to restoring watches after a reconnect. Only one drop can be pending at a time, so
+    /// each call replaces the previous one.
     ///
     /// - Parameters:
-    ///   - number: The number of the reply to drop, counted from 1 from this call on, over all connections.
-    ///   - opcode: The kind of the requests whose replies count; `nil` for all.
-    /// - Returns: The drop, which can be awaited; see ``ReplyDrop/dropped()``.
+    ///   - number: Which reply to drop. Replies are counted across all connections, starting from 1 after this call.
+    ///   - opcode: Counts only replies to requests with this opcode. Pass `nil` to count all replies.
+    /// - Returns: A handle for awaiting the drop; see ``ReplyDrop/dropped()``.
     @discardableResult
     public func dropReply(_ number: Int = 1, to opcode: Opcode? = nil) async -> ReplyDrop {
         let drop = ReplyDrop()

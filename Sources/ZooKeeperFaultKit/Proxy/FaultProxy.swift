@@ -4,50 +4,51 @@ import NIOPosix
 import ZooKeeper
 public import ZooKeeperTestKit
 
-/// A TCP proxy for tests, between a client and a server or between members of an ensemble, with faults that can be
-/// switched on and off at run time.
+/// A TCP proxy that injects network faults in tests, either between a client and a server or between ensemble members.
+/// Faults can be switched on and off at run time.
 ///
 /// ```swift
 /// try await FaultProxy.with(to: server) { proxy in
 ///     // connect to proxy.connectString
 ///     let drop = await proxy.dropReply(1, to: .create2)
-///     // create a znode: the server executes it, but the client gets no answer and loses its connection
+///     // create a znode: the server executes it, but the client gets no reply and loses its connection
 ///     await drop.dropped()
 /// }
 /// ```
 ///
-/// The proxy listens on a free port of 127.0.0.1 and starts without faults. When `with` returns or throws, all
-/// connections and descriptors are closed. Data that cannot be passed on yet is kept in memory, without a limit.
+/// The proxy listens on a free port on 127.0.0.1 and starts with no faults enabled. By the time `with` returns or
+/// throws, all connections and file descriptors are closed. Data that cannot be forwarded yet is buffered in memory,
+/// with no size limit.
 ///
-/// All methods may be called from any task, and are not cut short by cancellation. Each returns once its change has
-/// taken effect. After the end of `with`, they do nothing.
+/// All methods may be called from any task, and cancellation does not interrupt them. Each returns once its change has
+/// taken effect. After `with` has returned, they do nothing.
 public final class FaultProxy: Sendable {
     /// The address that a proxy connects to.
     struct Target: Hashable, Sendable {
         var host: String
         var port: Int
-        /// For a proxy in front of an election port: the port at which the member that connects is called back.
+        /// For a proxy in front of an election port, the port that the target uses to connect back to the sender.
         var callbackPort: Int?
     }
 
-    /// The kind of data that a proxy carries.
+    /// The kind of traffic that a proxy carries.
     enum Cargo: Sendable {
-        /// ZooKeeper's protocol for clients, which is parsed so that replies can be counted. Anything else passes
+        /// The ZooKeeper client protocol, which is parsed so that replies can be counted. Other data is forwarded
         /// unchanged.
         case clients
-        /// Any data. It is not parsed.
+        /// Arbitrary data, which is not parsed.
         case bytes
     }
 
     /// How a proxy refuses new connections.
     public enum Refusal: Hashable, Sendable {
-        /// The proxy does not listen, so the client's attempt to connect fails.
+        /// The proxy stops listening, so the client's connection attempt fails.
         case atConnect
-        /// The proxy accepts the connection and closes it at once.
+        /// The proxy accepts the connection and closes it immediately.
         case afterAccept
     }
 
-    /// The reservation of the port, which is kept as long as the proxy exists.
+    /// Keeps the port reserved for the lifetime of the proxy.
     private let reservation: PortReservation
     private let destination: Destination
     private let eventLoop: any EventLoop
@@ -57,7 +58,8 @@ public final class FaultProxy: Sendable {
 
     /// Creates a proxy that listens on a free port.
     ///
-    /// - Parameter target: The address to connect to; `nil` if ``lead(to:)`` sets it before the first connection.
+    /// - Parameter target: The address to connect to, or `nil` if ``setTarget(_:)`` sets it before the first
+    ///   connection.
     /// - Throws: `noFreePort`.
     init(to target: Target?, carries cargo: Cargo, seed: UInt64, on eventLoop: any EventLoop) async throws(TestKitError)
     {
@@ -86,11 +88,11 @@ public final class FaultProxy: Sendable {
     /// - Parameters:
     ///   - host: The host to connect to: a name or a numeric address.
     ///   - port: The port to connect to.
-    ///   - seed: The seed for the jitter of delays.
+    ///   - seed: The random seed for delay jitter.
     ///   - isolation: The actor on which `body` runs.
-    ///   - body: The work with the proxy. Do not use the proxy after it returns.
-    /// - Returns: What `body` returns.
-    /// - Throws: What `body` throws, and `TestKitError` with the code `noFreePort`.
+    ///   - body: The closure that uses the proxy. Do not use the proxy after it returns.
+    /// - Returns: The value returned by `body`.
+    /// - Throws: Any error thrown by `body`, or `TestKitError` with the code `noFreePort`.
     public static func with<R>(
         to host: String = "127.0.0.1", _ port: Int, seed: UInt64 = 0,
         isolation: isolated (any Actor)? = #isolation,
@@ -111,16 +113,16 @@ public final class FaultProxy: Sendable {
         }
     }
 
-    /// Runs `body` with a proxy in front of a test server or a member of an ensemble. The server may restart in the
-    /// meantime.
+    /// Runs `body` with a proxy in front of a test server or ensemble member. The server may be restarted while the
+    /// proxy is running.
     ///
     /// - Parameters:
     ///   - server: The server to connect to.
-    ///   - seed: The seed for the jitter of delays.
+    ///   - seed: The random seed for delay jitter.
     ///   - isolation: The actor on which `body` runs.
-    ///   - body: The work with the proxy. Do not use the proxy after it returns.
-    /// - Returns: What `body` returns.
-    /// - Throws: What `body` throws, and `TestKitError` with the code `noFreePort`.
+    ///   - body: The closure that uses the proxy. Do not use the proxy after it returns.
+    /// - Returns: The value returned by `body`.
+    /// - Throws: Any error thrown by `body`, or `TestKitError` with the code `noFreePort`.
     public static func with<R>(
         to server: TestServer, seed: UInt64 = 0,
         isolation: isolated (any Actor)? = #isolation,
@@ -129,24 +131,24 @@ public final class FaultProxy: Sendable {
         try await with(server.port, seed: seed, isolation: isolation, body)
     }
 
-    /// The address for a client, such as `127.0.0.1:12345`.
+    /// The connect string for clients, such as `127.0.0.1:12345`.
     public var connectString: String { "127.0.0.1:\(port)" }
     /// The port on which the proxy listens.
     public var port: Int { reservation.port }
 
-    /// The counters of what has passed through the proxy so far.
+    /// A snapshot of the proxy's traffic counters.
     public var counters: Counters { report.counters }
 
-    /// A sequence of the events from this moment on. Each call returns an independent sequence, which misses no event
-    /// and ends with the proxy.
+    /// The events that occur from now on. Each access returns an independent sequence that never drops an event and
+    /// finishes when the proxy closes.
     public var events: some AsyncSequence<Event, Never> & Sendable { report.events() }
 
-    /// Sets the address to connect to, for all later connections.
+    /// Sets the target address for all future connections.
     func lead(to target: Target) {
         destination.current = target
     }
 
-    /// Runs `body` on the thread of the proxy. Returns `false` without running it if the proxy is closed.
+    /// Runs `body` on the proxy's event loop. Returns `false`, without running it, if the proxy is closed.
     @discardableResult
     func run(_ body: @escaping @Sendable (ProxyCore) -> Void) async -> Bool {
         await complete { core in
@@ -155,7 +157,7 @@ public final class FaultProxy: Sendable {
         }
     }
 
-    /// Runs `body` on the thread of the proxy, and waits for its future. Returns `false` if the proxy is closed or the
+    /// Runs `body` on the proxy's event loop and waits for its future. Returns `false` if the proxy is closed or the
     /// future fails.
     @discardableResult
     func complete(_ body: @escaping @Sendable (ProxyCore) -> EventLoopFuture<Void>) async -> Bool {
@@ -172,8 +174,8 @@ public final class FaultProxy: Sendable {
     }
 }
 
-/// The address that a proxy connects to. It can be set later and from any thread, since an ensemble knows its ports
-/// only after its proxies listen.
+/// Holds the address that a proxy connects to. It can be set later and from any thread, because an ensemble's ports are
+/// not known until after its proxies have started listening.
 private final class Destination: Sendable {
     private let target: Locked<FaultProxy.Target?>
 

@@ -1,13 +1,12 @@
 import NIOCore
 
-/// The data that is under way through the proxy in one direction. This is a value without a clock: its caller tells it
-/// the time.
+/// A queue of the data in flight through the proxy in one direction. It has no clock; the caller passes in the time.
 ///
-/// The order is kept whatever the delays are, as TCP does.
+/// As in TCP, data stays in order regardless of the delays.
 struct Flow {
     enum Item: Equatable {
         case bytes(ByteBuffer)
-        /// The sender will send nothing more.
+        /// The sender has closed its side and will send nothing more.
         case end
         /// The proxy closes the connection at this point.
         case cut
@@ -17,22 +16,22 @@ struct Flow {
 
     private(set) var conditions: Conditions
     private var items = CircularBuffer<(item: Item, due: Instant)>()
-    /// Whether an end or a cut has been appended, after which nothing is accepted.
+    /// Whether an `end` or `cut` has been appended, after which further items are ignored.
     private(set) var hasEnded = false
-    /// When the next piece may follow, if the rate is limited.
-    private var lineFree: Instant?
+    /// The earliest time at which the next chunk may be sent, if bandwidth is limited.
+    private var nextSendTime: Instant?
 
     init(_ conditions: Conditions) {
         self.conditions = conditions
     }
 
-    /// Appends what has arrived. Does nothing after an end or a cut.
+    /// Appends an incoming item. Does nothing after an `end` or `cut`.
     mutating func append(_ item: Item, at now: Instant, using generator: inout some RandomNumberGenerator) {
         guard !hasEnded else { return }
         switch item {
         case .bytes(let bytes):
-            for piece in pieces(of: bytes) {
-                push(.bytes(piece), size: piece.readableBytes, now, &generator)
+            for chunk in chunks(of: bytes) {
+                push(.bytes(chunk), size: chunk.readableBytes, now, &generator)
             }
         case .end, .cut:
             hasEnded = true
@@ -40,29 +39,29 @@ struct Flow {
         }
     }
 
-    /// Removes and returns the next item to depart, or returns `nil` if none is due or the flow is frozen.
+    /// Removes and returns the next item to forward, or returns `nil` if none is due or the queue is frozen.
     mutating func next(at now: Instant) -> Item? {
         guard let due = nextDue, due <= now else { return nil }
         return items.removeFirst().item
     }
 
-    /// When the next item departs; `nil` if there is none or the flow is frozen.
+    /// When the next item is due, or `nil` if the queue is empty or frozen.
     var nextDue: Instant? { conditions.isFrozen ? nil : items.first?.due }
 
-    /// Whether the end has departed, or everything was dropped.
+    /// Whether the final item has been forwarded, or everything has been discarded.
     var isOver: Bool { hasEnded && items.isEmpty }
 
-    /// Changes the conditions. Data that is under way departs at its old time or after the new delay, whichever is
-    /// sooner; if the new conditions limit the rate, at its old time.
+    /// Changes the conditions. In-flight data is forwarded at its original time or after the new delay, whichever is
+    /// sooner. If the new conditions limit bandwidth, it keeps its original time.
     mutating func apply(_ conditions: Conditions, at now: Instant) {
         self.conditions = conditions
         guard conditions.bytesPerSecond == nil else { return }
-        lineFree = nil
+        nextSendTime = nil
         let latest = now + conditions.delay
         for index in items.indices { items[index].due = min(items[index].due, latest) }
     }
 
-    /// Drops everything that is under way, and accepts nothing more.
+    /// Discards all in-flight data and ignores anything appended later.
     mutating func discard() {
         items.removeAll()
         hasEnded = true
@@ -71,28 +70,28 @@ struct Flow {
     private mutating func push(
         _ item: Item, size: Int, _ now: Instant, _ generator: inout some RandomNumberGenerator
     ) {
-        var departure = now
+        var sendTime = now
         if let rate = conditions.bytesPerSecond {
-            departure = max(now, lineFree ?? now) + .seconds(Double(size) / Double(rate))
-            lineFree = departure
+            sendTime = max(now, nextSendTime ?? now) + .seconds(Double(size) / Double(rate))
+            nextSendTime = sendTime
         }
-        departure += conditions.delay
+        sendTime += conditions.delay
         if conditions.jitter > .zero {
-            departure += conditions.jitter * Double.random(in: 0...1, using: &generator)
+            sendTime += conditions.jitter * Double.random(in: 0...1, using: &generator)
         }
-        items.append((item, max(departure, items.last?.due ?? departure)))
+        items.append((item, max(sendTime, items.last?.due ?? sendTime)))
     }
 
-    /// Splits bytes into pieces that take 50 ms each if the rate is limited, since a large packet does not arrive all
-    /// at once on a slow line.
-    private func pieces(of bytes: ByteBuffer) -> [ByteBuffer] {
+    /// If bandwidth is limited, splits the bytes into chunks that take 50 ms each, because a large packet arrives
+    /// gradually on a slow link.
+    private func chunks(of bytes: ByteBuffer) -> [ByteBuffer] {
         guard let rate = conditions.bytesPerSecond else { return [bytes] }
         var rest = bytes
-        var pieces: [ByteBuffer] = []
+        var chunks: [ByteBuffer] = []
         while rest.readableBytes > 0 {
-            guard let piece = rest.readSlice(length: min(rest.readableBytes, max(1, rate / 20))) else { break }
-            pieces.append(piece)
+            guard let chunk = rest.readSlice(length: min(rest.readableBytes, max(1, rate / 20))) else { break }
+            chunks.append(chunk)
         }
-        return pieces
+        return chunks
     }
 }

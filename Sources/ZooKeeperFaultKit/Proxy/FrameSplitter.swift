@@ -1,37 +1,36 @@
 import NIOCore
 
-/// A splitter for a stream of ZooKeeper's protocol. Each frame has four bytes with its length, followed by that many
-/// bytes.
+/// Splits a ZooKeeper protocol stream into frames. Each frame is a four-byte length followed by that many bytes.
 struct FrameSplitter {
-    private var held = ByteBuffer()
-    /// Whether the stream turned out to be something else, such as a four-letter word.
+    private var buffer = ByteBuffer()
+    /// Whether the stream turned out not to use this framing, as with a four-letter command.
     private(set) var isForeign = false
 
-    /// The length of the longest frame. Servers send and accept much less: `jute.maxbuffer` is 1 MB by default. The
-    /// text of a four-letter word, read as a length, is far beyond this.
-    private static let longest = 64 << 20
+    /// The maximum frame length. Servers send and accept far less, as `jute.maxbuffer` defaults to 1 MB. A four-letter
+    /// command, when read as a length, is far larger than this limit.
+    private static let maximumFrameLength = 64 << 20
 
     mutating func append(_ bytes: ByteBuffer) {
         var bytes = bytes
-        held.writeBuffer(&bytes)
+        buffer.writeBuffer(&bytes)
     }
 
-    /// Returns the next whole frame, including its length, or `nil` if more has to arrive first or the stream is
-    /// foreign.
+    /// Returns the next complete frame, including its length prefix. Returns `nil` if more data is needed or the stream
+    /// is not framed.
     mutating func next() -> ByteBuffer? {
-        guard !isForeign, let length = held.getInteger(at: held.readerIndex, as: Int32.self) else { return nil }
-        guard (0...Self.longest).contains(Int(length)) else {
+        guard !isForeign, let length = buffer.getInteger(at: buffer.readerIndex, as: Int32.self) else { return nil }
+        guard (0...Self.maximumFrameLength).contains(Int(length)) else {
             isForeign = true
             return nil
         }
-        guard let frame = held.readSlice(length: 4 + Int(length)) else { return nil }
-        held.discardReadBytes()
+        guard let frame = buffer.readSlice(length: 4 + Int(length)) else { return nil }
+        buffer.discardReadBytes()
         return frame
     }
 
-    /// Removes and returns the bytes that have arrived but are not a whole frame.
+    /// Removes and returns the buffered bytes that do not form a complete frame.
     mutating func takeRest() -> ByteBuffer {
-        defer { held = ByteBuffer() }
-        return held
+        defer { buffer = ByteBuffer() }
+        return buffer
     }
 }

@@ -1,4 +1,4 @@
-/// The kind of a client's request, by its number in ZooKeeper's protocol (`ZooDefs.OpCode` of the server).
+/// The type of a client request, identified by its ZooKeeper protocol number (the server's `ZooDefs.OpCode`).
 public struct Opcode: RawRepresentable, Hashable, Sendable {
     public let rawValue: Int32
 
@@ -17,7 +17,7 @@ public struct Opcode: RawRepresentable, Hashable, Sendable {
     public static let sync = Opcode(rawValue: 9)
     public static let getChildren2 = Opcode(rawValue: 12)
     public static let multi = Opcode(rawValue: 14)
-    /// A `create` whose answer includes the `Stat`. This is the one that this package's client sends.
+    /// A `create` whose response includes the `Stat`. This package's client sends this variant.
     public static let create2 = Opcode(rawValue: 15)
     public static let removeWatches = Opcode(rawValue: 18)
     public static let createContainer = Opcode(rawValue: 19)

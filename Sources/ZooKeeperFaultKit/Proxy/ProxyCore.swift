@@ -4,7 +4,7 @@ import ZooKeeperTestKit
 import NIOPosix
 import ZooKeeper
 
-/// The listener of a proxy and its connections. Belongs to one event loop, so nothing in it needs a lock.
+/// A proxy's listener and connections. It is confined to one event loop, so it needs no locks.
 final class ProxyCore {
     typealias Target = FaultProxy.Target
 
@@ -14,14 +14,14 @@ final class ProxyCore {
     let report: Report
     var generator: SeededGenerator
     let target: @Sendable () -> Target?
-    /// The conditions for later connections.
+    /// The conditions for future connections.
     private var conditions = ConditionsBothWays()
     private var refusal: FaultProxy.Refusal?
     private var countdown: ReplyCountdown?
     private var relays: [Int: Relay] = [:]
     private var lastNumber = 0
     private var listener: (channel: any Channel, descriptor: Int32)?
-    /// The last of the operations that open and close the listener, which run one after the other.
+    /// The most recent operation to open or close the listener. These operations are chained so that they run serially.
     private var listening: EventLoopFuture<Void>
     private var isClosed = false
 
@@ -41,15 +41,15 @@ final class ProxyCore {
     // MARK: Listening
 
     /// Starts or stops listening. The future completes when that is done.
-    func listen(_ wanted: Bool) -> EventLoopFuture<Void> {
+    func listen(_ shouldListen: Bool) -> EventLoopFuture<Void> {
         let core = NIOLoopBound(self, eventLoop: eventLoop)
         listening = listening.flatMapError { _ in core.value.eventLoop.makeSucceededVoidFuture() }
-            .flatMap { core.value.listenNow(wanted) }
+            .flatMap { core.value.listenNow(shouldListen) }
         return listening
     }
 
-    private func listenNow(_ wanted: Bool) -> EventLoopFuture<Void> {
-        guard wanted, !isClosed else {
+    private func listenNow(_ shouldListen: Bool) -> EventLoopFuture<Void> {
+        guard shouldListen, !isClosed else {
             guard let listener else { return eventLoop.makeSucceededVoidFuture() }
             self.listener = nil
             PortReservation.stop(listener.descriptor)

@@ -3,8 +3,8 @@ import NIOPosix
 
 /// The thread that proxies run on.
 enum ProxyThread {
-    /// Starts a thread with an event loop, and runs `body` with the loop. Afterwards, everything on the loop is closed,
-    /// including its descriptors.
+    /// Starts an event loop on a new thread and runs `body` with it. Afterwards, shuts the loop down, which closes all
+    /// of its channels and file descriptors.
     static func with<R>(
         isolation: isolated (any Actor)? = #isolation,
         _ body: (any EventLoop) async throws -> sending R
@@ -22,7 +22,7 @@ enum ProxyThread {
     }
 
     private static func shutDown(_ group: MultiThreadedEventLoopGroup) async {
-        // This fails only for a group that was shut down before.
+        // This fails only if the group has already been shut down.
         try? await group.shutdownGracefully()
     }
 }

@@ -1,41 +1,41 @@
 import Glibc
 import NIOCore
 
-/// One connection through the proxy, with its two ends. Belongs to the proxy's event loop.
+/// One proxied connection, with its client and server ends. It is confined to the proxy's event loop.
 final class Relay {
     private enum End {
         /// Not connected yet.
-        case awaited
+        case pending
         case open(any Channel)
-        case gone
+        case closed
     }
 
     let number: Int
     private let core: ProxyCore
     private var client: End
-    private var server = End.awaited
+    private var server = End.pending
     private var isConnecting = false
     private var isCut = false
-    /// Whether the connection is about to end, so that everything that arrives is ignored.
-    private var isDoomed = false
+    /// Whether the connection is about to close, in which case incoming data is ignored.
+    private var isClosing = false
     private var isFinished = false
     private var toServer: Flow
     private var toClient: Flow
-    /// The parsed connection; `nil` if the proxy does not parse what it carries.
+    /// The protocol parser, or `nil` if the proxy does not parse its traffic.
     private var conversation: Conversation?
-    /// The greeting, on a connection between members that elect a leader; otherwise `nil`.
+    /// Rewrites the callback address on a leader election connection. It is `nil` for other connections.
     private var greeting: ElectionGreeting?
     private var timers: [Side: Scheduled<Void>] = [:]
-    /// The last write to each end. An orderly close waits for it.
+    /// The last write to each end. A graceful close waits for it to complete.
     private var lastWrites: [Side: EventLoopFuture<Void>] = [:]
-    private var over: EventLoopPromise<Void>?
+    private var finishedPromise: EventLoopPromise<Void>?
 
     /// A future that completes when both ends are closed.
     var finished: EventLoopFuture<Void> {
         if isFinished { return core.eventLoop.makeSucceededVoidFuture() }
-        let over = over ?? core.eventLoop.makePromise()
-        self.over = over
-        return over.futureResult
+        let finishedPromise = finishedPromise ?? core.eventLoop.makePromise()
+        self.finishedPromise = finishedPromise
+        return finishedPromise.futureResult
     }
 
     init(_ number: Int, client: any Channel, of core: ProxyCore, _ conditions: ConditionsBothWays) {
@@ -48,26 +48,26 @@ final class Relay {
         greeting = core.target()?.callbackPort.map { ElectionGreeting(callbackPort: $0) }
     }
 
-    /// Starts to relay. Call this once, on the relay's event loop.
+    /// Starts relaying. Call this once, on the relay's event loop.
     func start() {
-        if case .open(let channel) = client { follow(channel, .client) }
+        if case .open(let channel) = client { observeClose(channel, .client) }
         connectIfPossible()
     }
 
-    /// Connects to the target, unless the direction to the server is frozen. That would also stop the first packet of a
-    /// new connection, so the connection is made after the thaw.
+    /// Connects to the target, unless the direction to the server is frozen. A frozen network would also block the TCP
+    /// handshake, so connecting is deferred until the direction is thawed.
     private func connectIfPossible() {
-        guard case .awaited = server, !isConnecting, !isCut, !toServer.conditions.isFrozen else { return }
+        guard case .pending = server, !isConnecting, !isCut, !toServer.conditions.isFrozen else { return }
         isConnecting = true
         core.connect(for: self).assumeIsolated().whenComplete { result in
             switch result {
             case .success(let channel):
                 guard channel.isActive, !self.isCut else {
                     channel.close(promise: nil)
-                    return self.gone(.server)
+                    return self.handleClose(.server)
                 }
                 self.server = .open(channel)
-                self.follow(channel, .server)
+                self.observeClose(channel, .server)
                 self.pump(.server)
             case .failure:
                 self.connectFailed()
@@ -75,21 +75,24 @@ final class Relay {
         }
     }
 
-    /// Ends the connection of a client, or tries again for a member of an ensemble. Without a proxy, a member that
-    /// connects a moment before its peer listens is refused by the kernel, and tries again at once. But a member whose
-    /// connection is accepted and then closed goes back to an election, which can cost the ensemble ten seconds.
+    /// Handles a failure to connect to the target by closing the connection for a client, or retrying for an ensemble
+    /// member. Without a proxy, a member that connects just before its peer listens is refused by the kernel and
+    /// retries immediately. If its connection is instead accepted and then closed, the member starts a new election,
+    /// which can cost the ensemble ten seconds.
     private func connectFailed() {
-        guard core.carries == .bytes, case .open = client, !isCut, !toServer.hasEnded else { return gone(.server) }
+        guard core.carries == .bytes, case .open = client, !isCut, !toServer.hasEnded else {
+            return handleClose(.server)
+        }
         core.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(10)) {
             self.isConnecting = false
-            if self.isCut { self.gone(.server) } else { self.connectIfPossible() }
+            if self.isCut { self.handleClose(.server) } else { self.connectIfPossible() }
         }
     }
 
-    // MARK: What arrives
+    // MARK: Receiving
 
     func received(_ bytes: ByteBuffer, from side: Side) {
-        guard !isDoomed else { return }
+        guard !isClosing else { return }
         switch side {
         case .client:
             conversation?.request(bytes)
@@ -97,17 +100,17 @@ final class Relay {
             if bytes.readableBytes > 0 { send(.bytes(bytes), to: .server) }
         case .server:
             guard let pieces = conversation?.reply(bytes) else { return send(.bytes(bytes), to: .client) }
-            hand(pieces)
+            forwardToClient(pieces)
         }
     }
 
-    private func hand(_ pieces: [Conversation.Piece]) {
+    private func forwardToClient(_ pieces: [Conversation.Piece]) {
         for piece in pieces {
             switch piece.kind {
             case .reply(let opcode):
                 if core.isToBeDropped(opcode, on: number) {
-                    isDoomed = true
-                    // The client gets what came before, then the end.
+                    isClosing = true
+                    // Deliver the earlier replies to the client, then close the connection.
                     send(.cut, to: .client)
                     close(.server)
                     return
@@ -119,40 +122,40 @@ final class Relay {
         }
     }
 
-    /// Handles the end of what this end sends.
+    /// Handles end-of-file from one side.
     func ended(_ side: Side) {
-        if side == .server, !isDoomed, let rest = conversation?.replyEnded() { hand(rest) }
-        if side == .client, !isDoomed, let rest = greeting?.rest(), rest.readableBytes > 0 {
+        if side == .server, !isClosing, let rest = conversation?.replyEnded() { forwardToClient(rest) }
+        if side == .client, !isClosing, let rest = greeting?.rest(), rest.readableBytes > 0 {
             send(.bytes(rest), to: .server)
         }
         send(.end, to: side.other)
     }
 
-    /// Handles the closing of this end, whatever the reason.
-    func gone(_ side: Side) {
-        if case .gone = end(side) { return }
-        set(side, .gone)
+    /// Handles the closing of one side, for any reason.
+    func handleClose(_ side: Side) {
+        if case .closed = end(side) { return }
+        set(side, .closed)
         flow(to: side) { $0.discard() }
         timers.removeValue(forKey: side)?.cancel()
         ended(side)
-        // If the other end has been told already that this one sends nothing more, it is closed, since nothing that it
-        // sends can arrive either.
+        // If end-of-file has already been forwarded to the other side, close that side too, because nothing that it
+        // sends can be delivered any more.
         if flow(to: side.other, { $0.isOver }) { afterLastWrite(to: side.other) { self.close(side.other) } }
         // The calls above may have closed the other end, too.
-        if !isFinished, case .gone = client, case .gone = server {
+        if !isFinished, case .closed = client, case .closed = server {
             isFinished = true
             core.removed(self)
-            over?.succeed(())
+            finishedPromise?.succeed(())
         }
     }
 
-    /// Reports when a channel is closed. `channelInactive` does not do for this, since it is not called for a channel
-    /// that is closed before it was active.
-    private func follow(_ channel: any Channel, _ side: Side) {
-        channel.closeFuture.assumeIsolated().whenComplete { _ in self.gone(side) }
+    /// Calls `handleClose` when the channel closes. `channelInactive` is not sufficient, because it is not called for a
+    /// channel that closes before becoming active.
+    private func observeClose(_ channel: any Channel, _ side: Side) {
+        channel.closeFuture.assumeIsolated().whenComplete { _ in self.handleClose(side) }
     }
 
-    // MARK: What departs
+    // MARK: Forwarding
 
     func apply(_ conditions: ConditionsBothWays) {
         toServer.apply(conditions.toServer, at: .now)
@@ -171,7 +174,7 @@ final class Relay {
         pump(side)
     }
 
-    /// Passes on what is due, and sets a timer for the rest.
+    /// Forwards the items that are due and sets a timer for the next one.
     private func pump(_ side: Side) {
         timers.removeValue(forKey: side)?.cancel()
         guard case .open(let channel) = end(side) else { return }
@@ -189,7 +192,7 @@ final class Relay {
             lastWrites[side] = channel.writeAndFlush(bytes)
         case .end:
             afterLastWrite(to: side) {
-                if case .gone = self.end(side.other) {
+                if case .closed = self.end(side.other) {
                     channel.close(promise: nil)
                 } else {
                     channel.close(mode: .output, promise: nil)
@@ -205,14 +208,14 @@ final class Relay {
         write.assumeIsolated().whenComplete { _ in action() }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Closes both ends, and drops the data that is under way.
+    /// Closes both ends and discards in-flight data.
     ///
-    /// - Parameter reset: Whether the ends see a reset instead of an orderly end.
+    /// - Parameter reset: Whether the ends see a TCP reset instead of a graceful close.
     func cut(reset: Bool) {
         isCut = true
-        isDoomed = true
+        isClosing = true
         toServer.discard()
         toClient.discard()
         close(.client, reset: reset)
@@ -223,18 +226,18 @@ final class Relay {
         switch end(side) {
         case .open(let channel):
             if reset, let socket = channel as? any SocketOptionProvider {
-                // This takes effect before the call returns, since this is the channel's own thread.
+                // This takes effect synchronously, because it runs on the channel's event loop.
                 _ = socket.setSoLinger(linger(l_onoff: 1, l_linger: 0))
             }
             channel.close(promise: nil)
-        case .awaited:
-            // An attempt to connect that is under way notices at its end that it came too late.
-            if !isConnecting { gone(side) }
-        case .gone: break
+        case .pending:
+            // If a connection attempt is in progress, its completion handler takes care of closing.
+            if !isConnecting { handleClose(side) }
+        case .closed: break
         }
     }
 
-    // MARK: The two sides
+    // MARK: Per-side state
 
     private func end(_ side: Side) -> End { side == .client ? client : server }
 

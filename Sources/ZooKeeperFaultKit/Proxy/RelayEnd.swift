@@ -1,6 +1,6 @@
 import NIOCore
 
-/// A handler that tells a relay what arrives at one of its ends.
+/// A channel handler that passes the inbound events of one end of a connection to its relay.
 final class RelayEnd: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
@@ -22,7 +22,7 @@ final class RelayEnd: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // This is mostly a reset by the other program, so the end is closed.
+        // The error is usually a connection reset by the peer, so close this end.
         context.close(promise: nil)
     }
 }

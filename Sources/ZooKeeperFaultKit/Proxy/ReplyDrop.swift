@@ -1,22 +1,22 @@
 import ZooKeeper
 
-/// A reply that a proxy was told to drop; see ``FaultProxy/dropReply(_:to:)``.
+/// A handle for a requested reply drop; see ``FaultProxy/dropReply(_:to:)``.
 public struct ReplyDrop: Sendable {
     let outcome = Promise<FaultProxy.DroppedReply?>()
 
     /// Waits until the reply is dropped.
     ///
-    /// - Returns: the dropped reply, or `nil` if none will be dropped, because another drop replaced this one,
-    ///   ``FaultProxy/pass()`` was called or the proxy was closed, or if the calling task was cancelled.
+    /// - Returns: The dropped reply. Returns `nil` if the calling task was cancelled, or if no reply will be dropped
+    ///   because another drop replaced this one, ``FaultProxy/pass()`` was called or the proxy was closed.
     public func dropped() async -> FaultProxy.DroppedReply? {
         await outcome.valueUnlessCancelled() ?? nil
     }
 
-    /// The dropped reply; `nil` if there is none yet.
+    /// The dropped reply, or `nil` if none has been dropped yet.
     public var current: FaultProxy.DroppedReply? { outcome.current ?? nil }
 }
 
-/// The countdown to the reply that is to be dropped.
+/// Counts replies until it reaches the one to drop.
 struct ReplyCountdown {
     let drop: ReplyDrop
     let number: Int
