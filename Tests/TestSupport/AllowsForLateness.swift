@@ -2,10 +2,11 @@ import Locking
 import Testing
 import ZooKeeper
 
-/// For a test of time, which has to pass when the machine is in time.
+/// A trait for timing-sensitive tests, which are expected to pass only when threads and tasks are scheduled promptly.
 ///
-/// Where it fails while threads or tasks were late by more than it allows for, it has said something of the machine and nothing of the code: that is
-/// printed and recorded as a known issue, and the test runs again. The last attempt counts whatever the machine does.
+/// If the test fails while the scheduling delay exceeded the limit, the failure reflects the machine's load rather than
+/// the code. The failure is then printed and recorded as a known issue, and the test is retried. The last attempt
+/// counts regardless of the delay.
 package struct AllowsForLateness: TestTrait, SuiteTrait, TestScoping {
     fileprivate let limit: Duration
     private static let attempts = 6
@@ -15,33 +16,33 @@ package struct AllowsForLateness: TestTrait, SuiteTrait, TestScoping {
     package func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void
     ) async throws {
-        // Once for each case, not for the suite around it.
+        // Apply the trait to each test case, not to the enclosing suite.
         guard testCase != nil else { return try await function() }
         for attempt in 1..<Self.attempts {
-            let (lateness, excused) = (Lateness(), Counter())
-            try await withKnownIssue("the machine was late", isIntermittent: true) {
+            let (monitor, excused) = (Lateness(), Counter())
+            try await withKnownIssue("scheduling delay exceeded the limit", isIntermittent: true) {
                 try await function()
             } matching: { _ in
-                let worst = lateness.worst
+                let worst = monitor.worst
                 guard worst > limit else {
-                    print("\(test.name) fails although nobody was late by more than \(worst)")
+                    print("\(test.name) failed, although the longest scheduling delay was only \(worst)")
                     return false
                 }
                 excused.add()
                 return true
             }
-            lateness.stop()
+            monitor.stop()
             guard excused.value > 0 else { return }
             print(
-                "\(test.name), attempt \(attempt), says nothing: a thread or a task was late by \(lateness.worst), and the test allows for",
-                limit)
+                "\(test.name): attempt \(attempt) is inconclusive; the scheduling delay was \(monitor.worst),",
+                "but the test tolerates only \(limit)")
         }
         try await function()
     }
 }
 
 extension Trait where Self == AllowsForLateness {
-    /// - Parameter limit: how late a thread or a task may be without harm to the test: what it leaves for the machine, shared out among those that one
-    ///   has to wait for after the other.
+    /// - Parameter limit: The longest scheduling delay that the test tolerates. Use the test's total slack divided by
+    ///   the number of threads or tasks that must run one after another.
     package static func allowsForLateness(of limit: Duration) -> AllowsForLateness { .init(limit: limit) }
 }

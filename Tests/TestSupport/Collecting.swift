@@ -1,13 +1,13 @@
 import Locking
 import ZooKeeper
 
-/// Collects what happens in many tasks.
+/// A thread-safe list for collecting values from many tasks.
 package final class Recorder<Element: Sendable>: Sendable {
     private let elements = Locked<[Element]>([])
 
     package init() {}
 
-    /// Says how many there are now.
+    /// Appends an element and returns the new count.
     @discardableResult
     package func append(_ element: Element) -> Int {
         elements.withLock { elements in
@@ -23,7 +23,7 @@ package final class Recorder<Element: Sendable>: Sendable {
     package var all: [Element] { elements.withLock { $0 } }
 }
 
-/// Counts in many tasks.
+/// A thread-safe counter.
 package final class Counter: Sendable {
     private let count = Locked(0)
 

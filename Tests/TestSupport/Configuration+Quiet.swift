@@ -2,7 +2,7 @@ import Logging
 import ZooKeeper
 
 extension ZooKeeperClient.Configuration {
-    /// For tests that are not about what is logged.
+    /// Returns a configuration that logs only critical messages, for tests that do not check logging.
     package static func quiet(_ servers: String, sessionTimeout: Duration = .seconds(10)) -> Self {
         var configuration = Self(servers: servers)
         configuration.logger.logLevel = .critical
@@ -10,7 +10,8 @@ extension ZooKeeperClient.Configuration {
         return configuration
     }
 
-    /// For servers that restart: requests wait for them, however long a busy machine takes to start one.
+    /// Returns a configuration for servers that get restarted. Its long request timeout lets requests wait for a slow
+    /// restart on a busy machine.
     package static func brief(_ servers: String) -> Self {
         var configuration = quiet(servers, sessionTimeout: .seconds(9))
         configuration.requestTimeout = .seconds(60)

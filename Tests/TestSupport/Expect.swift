@@ -2,7 +2,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Expects `body` to throw a ``ZooKeeperError`` with that code.
+/// Expects `body` to throw a ``ZooKeeperError`` with the given code.
 package func expect<R>(
     _ code: ZooKeeperError.Code,
     isolation: isolated (any Actor)? = #isolation,
@@ -11,14 +11,14 @@ package func expect<R>(
 ) async {
     do {
         _ = try await body()
-        Issue.record("no error; expected \(code)", sourceLocation: sourceLocation)
+        Issue.record("expected \(code), but no error was thrown", sourceLocation: sourceLocation)
     } catch {
         #expect((error as? ZooKeeperError)?.code == code, "\(error)", sourceLocation: sourceLocation)
     }
 }
 
 extension LockError {
-    /// The error of the client that is behind this one.
+    /// The underlying client error, if any.
     package var session: ZooKeeperError? {
         if case .session(let error) = self { error } else { nil }
     }

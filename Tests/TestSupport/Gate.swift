@@ -1,7 +1,7 @@
 import Locking
 import ZooKeeper
 
-/// Lets so much in at a time, in the order in which they came: whoever has more weight keeps those behind it waiting, too.
+/// A weighted FIFO semaphore. A waiter that needs more permits than are free also blocks all waiters behind it.
 final class Gate: Sendable {
     let permits: Int
     private let state: Locked<(free: Int, waiting: [(weight: Int, turn: Promise<Void>)])>

@@ -8,51 +8,52 @@ import Glibc
 import Darwin
 #endif
 
-/// Measures how late threads and tasks are that want to run: what a test of time cannot know otherwise. Tasks share a few threads, so one that
-/// computes makes the others late while every thread is in time.
+/// Measures how long runnable threads and tasks wait to be scheduled, which a timing-sensitive test cannot otherwise
+/// know. Tasks are measured separately because they share a few threads: one CPU-bound task can delay the others even
+/// when every thread runs on time.
 package final class Lateness: Sendable {
     private struct State {
         var worst = Duration.zero
-        var isOver = false
-        /// When the task was started that has not run yet.
-        var taskIsDue: ContinuousClock.Instant?
+        var isStopped = false
+        /// When the pending probe task was created, or `nil` if none is waiting to run.
+        var probeTaskStart: ContinuousClock.Instant?
     }
 
     private let state = Locked(State())
     private static let step = Duration.milliseconds(10)
 
-    /// Measures from now on, until ``stop()``.
+    /// Starts measuring, and continues until ``stop()`` is called.
     package init() {
         DetachedThread.start("lateness") { [self] in
-            var isOver = false
-            while !isOver {
+            var isStopped = false
+            while !isStopped {
                 let due = ContinuousClock.now + Self.step
                 usleep(UInt32(Self.step.milliseconds * 1000))
-                let isTaskNeeded: Bool
-                (isOver, isTaskNeeded) = state.withLock { state in
+                let needsProbeTask: Bool
+                (isStopped, needsProbeTask) = state.withLock { state in
                     state.worst = max(state.worst, .now - due)
-                    guard !state.isOver, state.taskIsDue == nil else { return (state.isOver, false) }
-                    state.taskIsDue = .now
+                    guard !state.isStopped, state.probeTaskStart == nil else { return (state.isStopped, false) }
+                    state.probeTaskStart = .now
                     return (false, true)
                 }
-                if isTaskNeeded { Task.detached { [self] in taskRuns() } }
+                if needsProbeTask { Task.detached { [self] in probeTaskDidRun() } }
             }
         }
     }
 
-    private func taskRuns() {
+    private func probeTaskDidRun() {
         state.withLock { state in
-            if let due = state.taskIsDue { state.worst = max(state.worst, .now - due) }
-            state.taskIsDue = nil
+            if let due = state.probeTaskStart { state.worst = max(state.worst, .now - due) }
+            state.probeTaskStart = nil
         }
     }
 
-    /// By how much a thread or a task was late at most, up to now.
+    /// The longest scheduling delay of a thread or task so far.
     package var worst: Duration {
-        state.withLock { state in max(state.worst, state.taskIsDue.map { .now - $0 } ?? .zero) }
+        state.withLock { state in max(state.worst, state.probeTaskStart.map { .now - $0 } ?? .zero) }
     }
 
     package func stop() {
-        state.withLock { $0.isOver = true }
+        state.withLock { $0.isStopped = true }
     }
 }

@@ -2,10 +2,10 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 extension TestServer {
-    /// Runs `body` with a server of its own, and a configuration for sessions of a minute.
+    /// Runs `body` with a dedicated server and a client configuration whose session timeout is one minute.
     ///
-    /// For tests that load a server, restart it or lose its answers, and want to keep their sessions and leases however slow the machine is. Leases
-    /// last for a third of that without a server.
+    /// Use this for tests that load the server, restart it or drop its responses, and that must keep their sessions and
+    /// leases even on a slow machine. Without a server, a lease stays valid for a third of the session timeout.
     package static func withPatience<R>(
         isolation: isolated (any Actor)? = #isolation,
         _ body: (TestServer, ZooKeeperClient.Configuration) async throws -> sending R
@@ -13,9 +13,10 @@ extension TestServer {
         var configuration = Configuration()
         configuration.additionalSettings["maxSessionTimeout"] = "60000"
         return try await with(configuration) { server in
-            var patient = ZooKeeperClient.Configuration.quiet(server.connectString, sessionTimeout: .seconds(60))
-            patient.requestTimeout = .seconds(60)
-            return try await body(server, patient)
+            var clientConfiguration = ZooKeeperClient.Configuration.quiet(
+                server.connectString, sessionTimeout: .seconds(60))
+            clientConfiguration.requestTimeout = .seconds(60)
+            return try await body(server, clientConfiguration)
         }
     }
 }

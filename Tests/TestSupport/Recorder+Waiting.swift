@@ -1,5 +1,6 @@
 extension Recorder where Element == String {
-    /// Waits for a line that contains `text`, and returns it. Loggers are called on a thread of their own.
+    /// Waits for a line that contains `text` and returns it. Waiting is necessary because loggers run on their own
+    /// thread.
     @discardableResult
     package func line(containing text: String, within limit: Duration = .seconds(30)) async throws -> String {
         try await TestSupport.within(limit) { [self] in

@@ -1,7 +1,7 @@
 import Logging
 import ZooKeeper
 
-/// Keeps the lines that reach the logger.
+/// A log handler that records every line that it receives.
 package struct RecordingLogHandler: LogHandler {
     let lines: Recorder<String>
     package var metadata = Logger.Metadata()
@@ -20,7 +20,7 @@ package struct RecordingLogHandler: LogHandler {
 }
 
 extension ZooKeeperClient.Configuration {
-    /// With a logger whose lines are kept.
+    /// Returns a copy of the configuration whose logger appends to `lines`.
     package func logging(to lines: Recorder<String>) -> Self {
         var configuration = self
         configuration.logger = Logger(label: "test") { _ in RecordingLogHandler(lines) }

@@ -1,4 +1,4 @@
-/// Whether this was built with a sanitizer, by `Tests/sanitize`.
+/// Reports whether `Tests/sanitize` built the tests with a sanitizer.
 package enum Sanitizer {
     package static var isOn: Bool {
         #if SANITIZED

@@ -6,8 +6,8 @@ import Glibc
 import Darwin
 #endif
 
-/// Lets only so many of the tests with this trait run at a time, and cancels what hangs. `.timeLimit` would do as a limit only where nobody waits
-/// for a turn: it counts the wait, too, which on a slow machine is longer than any test.
+/// A trait that limits how many tests run concurrently and cancels any test that hangs. `.timeLimit` cannot be used
+/// instead, because it includes the time spent waiting to start, which on a slow machine is longer than any test.
 package struct TakesTurns: TestTrait, SuiteTrait, TestScoping {
     fileprivate let gate: Gate
     fileprivate var weight = 1
@@ -20,14 +20,15 @@ package struct TakesTurns: TestTrait, SuiteTrait, TestScoping {
     package func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void
     ) async throws {
-        // Once for each case, not for the suite around it.
+        // Apply the trait to each test case, not to the enclosing suite.
         guard testCase != nil else { return try await function() }
         await gate.enter(weight)
         defer { gate.leave(weight) }
-        if !hasOwnThread { await untilTasksAreInTime() }
+        if !hasOwnThread { await waitUntilTasksRunPromptly() }
         try await withoutActuallyEscaping(function) { function in
-            // Told at once: what ignores the cancellation never ends, and nobody behind it would know why.
-            try await within(limit, atLimit: { Issue.record("not over \(limit) after its turn came") }) {
+            // Record the issue immediately. A test that ignores cancellation never finishes, and would otherwise block
+            // the tests queued behind it with no explanation.
+            try await within(limit, atLimit: { Issue.record("the test did not finish within \(limit) of starting") }) {
                 guard hasOwnThread else { return try await function() }
                 try await withTaskExecutorPreference(ThreadExecutor()) { try await function() }
             }
@@ -36,33 +37,35 @@ package struct TakesTurns: TestTrait, SuiteTrait, TestScoping {
 }
 
 extension Trait where Self == TakesTurns {
-    /// For tests in memory, or on a server that they share. There are hundreds, and if all of them began at once, each would wait for a
-    /// processor for longer than its leases last.
+    /// For tests that run in memory or against the shared server. There are hundreds of them, and if they all started
+    /// together, each would wait for a CPU for longer than its leases last.
     package static var light: TakesTurns { .init(gate: .light) }
 
-    /// For tests that start servers of their own: twenty of those on two cores make every timeout a matter of luck.
+    /// For tests that start their own servers. Running twenty of them on two cores would make every timeout flaky.
     package static var weighty: TakesTurns { .init(gate: .weighty, weight: 2) }
 
-    /// For tests that start servers of their own and then mostly wait: twice as many of these may run at a time.
+    /// For tests that start their own servers but spend most of their time waiting. Twice as many of these can run
+    /// concurrently.
     package static var patient: TakesTurns { .init(gate: .weighty) }
 
-    /// For tests that load the machine so much that everybody else would be late, or whose subject is to be in time: no other one that
-    /// starts servers runs meanwhile.
+    /// For tests that load the machine enough to delay other tests, or that measure timeliness themselves. No other
+    /// test that starts servers runs at the same time.
     package static var alone: TakesTurns { .init(gate: .weighty, weight: Gate.weighty.permits) }
 
-    /// For tests that run in a process of their own, with `#expect(processExitsWith:)`, which blocks a thread until that process has ended.
+    /// For tests that use `#expect(processExitsWith:)`, which blocks a thread until the child process exits.
     package static var runsInOwnProcess: TakesTurns { .init(gate: .processes, hasOwnThread: true) }
 
-    /// For tests that compute for long without a pause.
+    /// For long CPU-bound tests that do not suspend.
     package static var computes: TakesTurns {
-        // In a release build these search millions of states.
+        // In a release build, these tests explore millions of states.
         .init(gate: .computations, hasOwnThread: true, limit: .seconds(60 * 60))
     }
 }
 
-/// Waits until tasks run as soon as they are due. When the tests begin, hundreds of them that only compute stand in line for the few threads that
-/// all tasks share, and a test whose task waits there for seconds loses its leases and its requests.
-private func untilTasksAreInTime() async {
+/// Waits until tasks are being scheduled promptly. At the start of a test run, hundreds of CPU-bound tests are queued
+/// on the cooperative thread pool. A test whose task waits there for seconds would lose its leases and see its requests
+/// time out.
+private func waitUntilTasksRunPromptly() async {
     var due = ContinuousClock.now
     repeat {
         due = .now

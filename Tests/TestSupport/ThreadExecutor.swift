@@ -1,9 +1,9 @@
 import Locking
 import ZooKeeper
 
-/// Runs the work of a task on a thread of its own, which may be blocked or compute for long.
+/// A task executor with a dedicated thread, for tasks that block or are CPU-bound for a long time.
 ///
-/// Swift's cooperative pool has one thread for each processor. With two such tests on two of them, every other test would stand still.
+/// Swift's cooperative pool has one thread per CPU, so on a two-core machine two such tests would stall all others.
 final class ThreadExecutor: TaskExecutor {
     private let state = Locked((jobs: [UnownedJob](), isRunning: false))
 

@@ -1,13 +1,14 @@
-/// Something was not over in its time, and was cancelled.
+/// An error indicating that an operation exceeded its time limit and was cancelled.
 package struct TooLong: Error, CustomStringConvertible {
     let limit: Duration
 
-    package var description: String { "not over after \(limit)" }
+    package var description: String { "did not finish within \(limit)" }
 }
 
-/// What `body` gives, if it is over in that time; otherwise it is cancelled, and this throws ``TooLong`` when it has ended.
+/// Returns the result of `body` if it finishes within the limit. Otherwise cancels `body`, waits for it to finish and
+/// throws ``TimeLimitExceeded``.
 ///
-/// - Parameter atLimit: called before the cancellation, which `body` may ignore.
+/// - Parameter atLimit: Called when the limit is reached, before the cancellation, which `body` might ignore.
 package func within<R: Sendable>(
     _ limit: Duration, atLimit: @escaping @Sendable () -> Void = {}, _ body: @escaping @Sendable () async throws -> R
 ) async throws -> R {

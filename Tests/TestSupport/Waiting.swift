@@ -2,7 +2,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The first element that `condition` holds for.
+/// Returns the first element that satisfies `condition`.
 package func first<S: AsyncSequence<E, Never> & Sendable, E: Sendable>(
     of sequence: S, where condition: (E) -> Bool
 ) async -> E? {
@@ -10,17 +10,17 @@ package func first<S: AsyncSequence<E, Never> & Sendable, E: Sendable>(
     return nil
 }
 
-/// Waits until so many stand in the queue.
+/// Waits until the lock's queue has exactly `count` contenders.
 package func untilChildren(of lock: DistributedLock, count: Int) async throws {
     try await untilChildren(of: lock.path, lock.client, count: count)
 }
 
-/// Waits until so many stand in the queue below the path, which need not be there yet.
+/// Waits until the path has exactly `count` children. The path does not have to exist yet.
 package func untilChildren(of path: NodePath, _ client: ZooKeeperClient, count: Int) async throws {
     try await untilChildren(of: path, client) { $0 == count }
 }
 
-/// Waits until as many stand in the queue below the path as `isEnough` wants. There may be none, and then no path either.
+/// Waits until the path's child count satisfies `isEnough`. A missing path counts as having no children.
 package func untilChildren(
     of path: NodePath, _ client: ZooKeeperClient, _ isEnough: (_ count: Int) -> Bool
 ) async throws {
@@ -31,17 +31,18 @@ package func untilChildren(
             _ = try await watch.event()
         } catch {
             guard error.code == .noNode || error.isRetriable else { throw error }
-            // The server removes a path that is empty.
+            // The server deletes a container once it is empty.
             if error.code == .noNode, isEnough(0) { return }
             await Task.yield()
         }
     }
 }
 
-/// Expects that nobody is left below the path: at once, or on a busy machine before long, as whoever leaves waits only a second for the
-/// servers' answer.
+/// Expects the path to have no children. This usually holds immediately, but can take a little longer on a busy
+/// machine, because a departing contender waits only one second for the server's response.
 ///
-/// - Parameter limit: less than the timeout of the sessions that were there: whoever leaves nothing behind does not need their end.
+/// - Parameter limit: How long to wait. Keep it below the contenders' session timeout, so that session expiry cannot
+///   hide a leaked znode.
 package func expectNobodyLeft(
     at path: NodePath, _ client: ZooKeeperClient, within limit: Duration = .seconds(6),
     sourceLocation: SourceLocation = #_sourceLocation
@@ -50,18 +51,18 @@ package func expectNobodyLeft(
         try await within(limit) { try await untilChildren(of: path, client, count: 0) }
     } catch is TooLong {
         let names = try await client.children(path)
-        Issue.record("still there: \(names)", sourceLocation: sourceLocation)
+        Issue.record("znodes were left behind: \(names)", sourceLocation: sourceLocation)
     }
 }
 
-/// Measures and prints how long something takes.
+/// Runs `body` and prints how long it took.
 package func timing<R>(
-    _ what: String,
+    _ label: String,
     isolation: isolated (any Actor)? = #isolation,
     _ body: () async throws -> R
 ) async rethrows -> R {
     let start = ContinuousClock.now
     let result = try await body()
-    print("\(what): \((ContinuousClock.now - start).milliseconds) ms")
+    print("\(label): \((ContinuousClock.now - start).milliseconds) ms")
     return result
 }

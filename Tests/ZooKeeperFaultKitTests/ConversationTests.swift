@@ -24,7 +24,7 @@ import Testing
         #expect(pieces == [.init(bytes: frame(0, padding: 33), kind: .housekeeping)])
     }
 
-    @Test mutating func `A reply is known by the number of its request`() {
+    @Test mutating func `A reply is matched to its request by xid`() {
         handshake()
         conversation.request(joined(frame(100, 15, padding: 30), frame(101, 12)))
         let pieces = conversation.reply(joined(frame(100, 0, 9, 0), frame(101, 0, 9, 0, padding: 5)))
@@ -35,7 +35,7 @@ import Testing
     @Test(arguments: [
         (Int32(-1), Conversation.Kind.watchEvent), (-2, .housekeeping), (-4, .housekeeping), (-8, .housekeeping),
     ])
-    mutating func `Special numbers are no replies`(xid: Int32, kind: Conversation.Kind) {
+    mutating func `Frames with reserved xids are not counted as replies`(xid: Int32, kind: Conversation.Kind) {
         handshake()
         if xid != -1 { conversation.request(frame(xid, 11)) }
         let pieces = conversation.reply(frame(xid, 0, 0, 0))
@@ -51,7 +51,7 @@ import Testing
         #expect(pieces == [.init(bytes: reply, kind: .reply(.delete))])
     }
 
-    @Test mutating func `Half a frame waits, and is given back at the end`() {
+    @Test mutating func `A partial frame is buffered and returned at the end of the stream`() {
         handshake()
         conversation.request(frame(7, 2))
         let half = ByteBuffer(bytes: [0, 0, 0, 16, 0, 0])
@@ -60,17 +60,17 @@ import Testing
         #expect(conversation.replyEnded() == [])
     }
 
-    @Test mutating func `A number may come again after its reply`() {
+    @Test mutating func `An xid can be reused after its reply`() {
         handshake()
         for opcode in [Opcode.create, .delete] {
             conversation.request(frame(7, opcode.rawValue))
             #expect(conversation.reply(frame(7, 0, 1, 0)).map(\.kind) == [.reply(opcode)])
         }
-        // Nobody asked.
+        // This reply has no matching request.
         #expect(conversation.reply(frame(7, 0, 1, 0)).map(\.kind) == [.foreign])
     }
 
-    @Test mutating func `A four-letter word and its answer pass as they are`() {
+    @Test mutating func `A four-letter command and its response pass through unchanged`() {
         conversation.request(ByteBuffer(string: "srvr"))
         let first = ByteBuffer(bytes: [0, 0])
         let second = ByteBuffer(string: "Zookeeper version")
@@ -79,7 +79,7 @@ import Testing
     }
 
     @Test(arguments: [Int32(-1), .min, .max, 64 << 20 + 1])
-    mutating func `What cannot be a length is foreign from there on`(length: Int32) {
+    mutating func `An invalid frame length disables parsing for the rest of the stream`(length: Int32) {
         handshake()
         conversation.request(frame(7, 2))
         var nonsense = ByteBuffer()
@@ -91,7 +91,7 @@ import Testing
         #expect(conversation.reply(nonsense).map(\.bytes) == [nonsense])
     }
 
-    @Test mutating func `Frames that are too short for a number do no harm`() {
+    @Test mutating func `Frames too short to contain an xid pass through`() {
         handshake()
         conversation.request(joined(frame(), frame(3), ByteBuffer(bytes: [0, 0, 0, 2, 1, 1])))
         let pieces = conversation.reply(joined(frame(), ByteBuffer(bytes: [0, 0, 0, 1, 9])))
@@ -99,7 +99,7 @@ import Testing
         #expect(pieces.map(\.bytes.readableBytes) == [4, 5])
     }
 
-    @Test func `A countdown counts what it is asked to`() {
+    @Test func `A countdown counts only replies with the given opcode`() {
         var any = ReplyCountdown(ReplyDrop(), number: 3, opcode: nil)
         let all = [Opcode.create2, .getData, .delete].map { any.isOver(with: $0) }
         #expect(all == [false, false, true])

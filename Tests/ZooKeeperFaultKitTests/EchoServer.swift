@@ -3,9 +3,9 @@ import NIOPosix
 
 @testable import ZooKeeperFaultKit
 
-/// Sends everything back, and ends when its client does.
+/// A server that echoes everything it receives and closes each connection when the client does.
 enum EchoServer {
-    /// Runs `body` with a proxy in front of such a server.
+    /// Runs `body` with a proxy in front of an echo server.
     static func with<R: Sendable>(
         _ body: @Sendable (FaultProxy) async throws -> R
     ) async throws -> R {
@@ -42,11 +42,11 @@ enum EchoServer {
     }
 }
 
-/// A connection to a proxy, byte for byte.
+/// A plain TCP client for sending raw bytes through a proxy.
 struct RawClient: Sendable {
     typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 
-    /// Runs `body` with what arrives and a way to send. The connection is closed afterwards.
+    /// Runs `body` with the connection's inbound stream and outbound writer, and then closes the connection.
     static func with<R: Sendable>(
         _ port: Int,
         _ body:
@@ -67,14 +67,14 @@ struct RawClient: Sendable {
         }
     }
 
-    /// Sends `bytes`, ends its own side, and returns what came back until the end.
+    /// Sends `bytes`, half-closes the connection, and returns everything received until end-of-file.
     static func echo(_ bytes: ByteBuffer, through port: Int) async throws -> ByteBuffer {
         try await with(port) { inbound, outbound in
             try await outbound.write(bytes)
             outbound.finish()
-            var answer = ByteBuffer()
-            for try await part in inbound { answer.writeImmutableBuffer(part) }
-            return answer
+            var response = ByteBuffer()
+            for try await part in inbound { response.writeImmutableBuffer(part) }
+            return response
         }
     }
 }

@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test(arguments: ["127.0.0.1:12345", "[::1]:3888|10.0.0.1:3888", ""])
-    func `The address is replaced, and all else passes`(address: String) {
+    func `Only the callback address is replaced`(address: String) {
         var greeting = ElectionGreeting(callbackPort: 999)
         var sent = message(address)
         sent.writeString("vote")
@@ -26,7 +26,7 @@ import Testing
         #expect(more == message(address))
     }
 
-    @Test func `It may arrive byte by byte`() {
+    @Test func `The message may arrive byte by byte`() {
         var greeting = ElectionGreeting(callbackPort: 999)
         var passed = ByteBuffer()
         for byte in message("127.0.0.1:12345").readableBytesView {
@@ -35,7 +35,7 @@ import Testing
         #expect(passed == message("127.0.0.1:999"))
     }
 
-    @Test func `What is no such message passes as it is`() {
+    @Test func `Unrecognized or incomplete messages pass through unchanged`() {
         var old = ElectionGreeting(callbackPort: 999)
         let number = ByteBuffer(integer: Int64(3))
         let passed = old.replace(in: number)

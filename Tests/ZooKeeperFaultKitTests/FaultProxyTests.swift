@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperFaultKit
 
-/// The proxy and plain sockets; those of ZooKeeper are in FaultTests.
+/// Tests the proxy with plain sockets. The tests with ZooKeeper connections are in FaultTests.
 @Suite(.light) struct FaultProxyTests {
     private let text = ByteBuffer(string: "anything")
 
@@ -17,11 +17,11 @@ import ZooKeeperTestKit
         return buffer
     }
 
-    @Test func `Bytes pass unchanged, and the end of one side leaves the other open`() async throws {
+    @Test func `Bytes pass through unchanged and a half-close leaves the other direction open`() async throws {
         let sent = random(4 << 20)
         try await EchoServer.with { proxy in
-            let answer = try await RawClient.echo(sent, through: proxy.port)
-            #expect(answer == sent)
+            let response = try await RawClient.echo(sent, through: proxy.port)
+            #expect(response == sent)
             #expect(proxy.counters.bytesToServer == sent.readableBytes)
             #expect(proxy.counters.bytesToClient == sent.readableBytes)
             #expect(proxy.counters.connections == 1)
@@ -32,27 +32,27 @@ import ZooKeeperTestKit
         let sent = random(1 << 20)
         try await EchoServer.with { proxy in
             await proxy.delay(.milliseconds(1), jitter: .milliseconds(5))
-            let answer = try await RawClient.echo(sent, through: proxy.port)
-            #expect(answer == sent)
+            let response = try await RawClient.echo(sent, through: proxy.port)
+            #expect(response == sent)
         }
     }
 
-    @Test func `A limited line takes its time, each way`() async throws {
+    @Test func `A bandwidth limit slows the transfer`() async throws {
         try await EchoServer.with { proxy in
             await proxy.limit(bytesPerSecond: 20_000, .toServer)
             let sent = random(8_000)
             let start = ContinuousClock.now
-            let answer = try await RawClient.echo(sent, through: proxy.port)
+            let response = try await RawClient.echo(sent, through: proxy.port)
             let time = ContinuousClock.now - start
-            #expect(answer == sent)
+            #expect(response == sent)
             print("8000 bytes at 20 kB/s: \(time)")
             #expect(time >= .milliseconds(400))
         }
     }
 
-    /// Found as a client that waited for ever, and as a port that nobody could listen on: a program that was being started just then
-    /// had the listener too.
-    @Test func `Who is refused is refused also while another process has a copy of the listener`() async throws {
+    /// Regression test. A child process that was being spawned held a copy of the listening socket, which left a client
+    /// waiting indefinitely and made it impossible to listen on the port again.
+    @Test func `Connections are refused even while a copy of the listening socket exists`() async throws {
         try await EchoServer.with { proxy in
             let copies = Self.listeners(on: proxy.port).map { dup($0) }
             defer { for copy in copies { close(copy) } }
@@ -61,13 +61,13 @@ import ZooKeeperTestKit
                 await proxy.refuse()
                 await #expect(throws: (any Error).self) { try await RawClient.echo(text, through: proxy.port) }
                 await proxy.accept()
-                let answer = try await RawClient.echo(text, through: proxy.port)
-                #expect(answer == text)
+                let response = try await RawClient.echo(text, through: proxy.port)
+                #expect(response == text)
             }
         }
     }
 
-    /// The descriptors of this process that listen on the port.
+    /// Returns this process's file descriptors that are listening on the port.
     private static func listeners(on port: Int) -> [Int32] {
         (0..<4096).filter { descriptor in
             var (address, size) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
@@ -80,7 +80,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func `Who is refused is told at once, and may come back`() async throws {
+    @Test func `A refused client fails immediately and can connect later`() async throws {
         try await EchoServer.with { proxy in
             await proxy.refuse()
             await #expect(throws: (any Error).self) { try await RawClient.echo(text, through: proxy.port) }
@@ -88,14 +88,14 @@ import ZooKeeperTestKit
 
             await proxy.refuse(.afterAccept)
             let events = proxy.events
-            let answer = try? await RawClient.echo(text, through: proxy.port)
-            #expect(answer?.readableBytes ?? 0 == 0)
+            let response = try? await RawClient.echo(text, through: proxy.port)
+            #expect(response?.readableBytes ?? 0 == 0)
             let event = await events.first { _ in true }
             #expect(event == .refused)
 
             await proxy.accept()
-            let welcome = try await RawClient.echo(text, through: proxy.port)
-            #expect(welcome == text)
+            let accepted = try await RawClient.echo(text, through: proxy.port)
+            #expect(accepted == text)
             #expect(proxy.counters.refused == 1)
         }
     }
@@ -124,30 +124,30 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func `What is frozen arrives after the thaw, the end as well`() async throws {
+    @Test func `Frozen data and end-of-file are delivered after the thaw`() async throws {
         try await EchoServer.with { proxy in
             await proxy.freeze(.toServer)
             let events = proxy.events
-            async let answer = RawClient.echo(text, through: proxy.port)
+            async let response = RawClient.echo(text, through: proxy.port)
             _ = await events.first { _ in true }
             #expect(proxy.counters.bytesToServer == 0)
             await proxy.thaw()
-            let all = try await answer
+            let all = try await response
             #expect(all == text)
         }
     }
 
-    @Test func `Whom nobody listens to behind the proxy is told by an end`() async throws {
+    @Test func `The client connection is closed when the target is unreachable`() async throws {
         try await ProxyThread.with { eventLoop in
             let proxy = try await FaultProxy(to: nil, carries: .clients, seed: 0, on: eventLoop)
-            let answer = try? await RawClient.echo(text, through: proxy.port)
-            #expect(answer?.readableBytes ?? 0 == 0)
+            let response = try? await RawClient.echo(text, through: proxy.port)
+            #expect(response?.readableBytes ?? 0 == 0)
             await proxy.close()
             #expect(proxy.counters.openConnections == 0)
         }
     }
 
-    @Test func `After its end a proxy does nothing, and says so`() async throws {
+    @Test func `A closed proxy ignores faults and reports no drops or events`() async throws {
         let proxy = try await EchoServer.with { $0 }
         await proxy.cut()
         await proxy.pass()
@@ -158,7 +158,7 @@ import ZooKeeperTestKit
         #expect(events.isEmpty)
     }
 
-    @Test func `A drop that is replaced or ended is told`() async throws {
+    @Test func `A replaced or cancelled reply drop returns nil`() async throws {
         try await EchoServer.with { proxy in
             let first = await proxy.dropReply(1)
             let second = await proxy.dropReply(2)
@@ -171,8 +171,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// In a process of its own: descriptors are counted.
-    @Test(.runsInOwnProcess) func `No descriptor is left, also of connections in the middle of something`() async {
+    /// Runs in its own process, because it counts file descriptors.
+    @Test(.runsInOwnProcess) func `No file descriptors leak, even with active connections`() async {
         await #expect(processExitsWith: .success) {
             func descriptors() -> Int {
                 (0..<1024).count { fcntl($0, F_GETFD) >= 0 }
@@ -188,7 +188,7 @@ import ZooKeeperTestKit
                     if number % 3 == 0 { await proxy.refuse() }
                 }
             }
-            // What the runtime opens once is open then.
+            // Warm up, so that descriptors that the runtime opens only once are included in the baseline.
             try await round(0)
             let before = descriptors()
             for number in 1...10 { try await round(number) }

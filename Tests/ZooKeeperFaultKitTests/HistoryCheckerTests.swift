@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperFaultKit
 
-/// Each rule has a history that breaks it and nothing else.
+/// For each rule, checks a history that violates only that rule.
 @Suite struct HistoryCheckerTests {
     typealias Violation = HistoryVerdict.Violation
 
@@ -15,15 +15,15 @@ import ZooKeeperTestKit
 
     private func token(_ number: Int64) -> FencingToken { FencingToken(rawValue: number) }
 
-    // MARK: Good ones
+    // MARK: Valid histories
 
-    @Test func `A good history is clean`() throws {
+    @Test func `A valid history has no violations`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
             $0.tell(50, .renewed("a", validUntil: $0.at(150)))
             try $0.enters("b", 11, at: 5)
-            // One that gave up.
+            // This contender stops waiting.
             try $0.enters("c", 12, at: 6)
             try $0.deleted("c", at: 60)
             $0.tell(61, .gaveUp("c"))
@@ -34,7 +34,7 @@ import ZooKeeperTestKit
             $0.write(11, accepted: true, at: 122)
             $0.write(10, accepted: false, at: 123)
             $0.write(11, accepted: true, at: 124)
-            // Cut off, and stopped in time.
+            // The holder is partitioned, and its body is cancelled in time.
             $0.tell(190, .cancelled("b"))
             $0.tell(200, .bodyEnded("b"))
             $0.tell(201, .lost("b"))
@@ -55,24 +55,24 @@ import ZooKeeperTestKit
         #expect(verdict.smallestMargin == nil && verdict.medianMargin == nil)
     }
 
-    @Test func `A lease ends in the moment in which the next begins`() throws {
+    @Test func `A lease that ends exactly when the next begins does not overlap it`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
             try $0.enters("b", 11, at: 2)
-            // Its process sleeps; nobody hears of it again until much later.
+            // The holder's process is paused and records nothing until much later.
             try $0.deleted("a", at: 100)
             $0.granted("b", 11, at: 100, until: 200)
             try $0.releases("b", at: 110)
             $0.tell(500, .cancelled("a"))
             $0.tell(501, .bodyEnded("a"))
         }
-        // That it was stopped too late is another matter.
+        // The late cancellation is a separate violation.
         #expect(verdict.violations == [.lateCancellation("a", by: .milliseconds(400))])
         #expect(verdict.margins == [.init("a", .milliseconds(-401))])
     }
 
-    @Test func `A holder that crashed makes no claim any more`() throws {
+    @Test func `A crashed holder does not overlap the next holder`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 1000)
@@ -85,7 +85,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [])
     }
 
-    @Test func `A place that was lost with its session lays no claim, nor one of a waiter that crashed`() throws {
+    @Test func `Expired and crashed waiters do not cause FIFO violations`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
@@ -93,7 +93,7 @@ import ZooKeeperTestKit
             $0.tell(2, .asked("crashing"))
             $0.tell(3, .entered("crashing", node: try $0.node("crashing"), czxid: 12))
             try $0.enters("c", 13, at: 4)
-            // The session of b expires some time before that.
+            // The session of b expires some time before this.
             try $0.releases("a", at: 20)
             $0.tell(30, .crashed("crashing"))
             $0.granted("c", 13, at: 40)
@@ -106,23 +106,23 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [])
     }
 
-    @Test func `A place that is told of once more is still one place`() throws {
+    @Test func `A queue entry that is reported twice counts once`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 2)
-            // After its connection was lost.
+            // The entry is reported again after a connection loss.
             $0.tell(10, .entered("a", node: try $0.node("a"), czxid: 10))
             $0.granted("a", 10, at: 20)
             $0.tell(30, .bodyEnded("a"))
             $0.granted("b", 11, at: 40)
             try $0.releases("b", at: 50)
-            // Whoever looks at the leader was late.
+            // The deletion is observed late at the leader.
             try $0.deleted("a", at: 200)
         }
         #expect(verdict.violations == [])
     }
 
-    @Test func `Whoever enters once more gave its first place up by then`() throws {
+    @Test func `A contender that rejoins the queue loses its earlier position`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 2)
@@ -131,17 +131,17 @@ import ZooKeeperTestKit
             try $0.releases("b", at: 20)
             $0.granted("a", 12, at: 21)
             $0.tell(30, .bodyEnded("a"))
-            // Whoever looks at the leader was late.
+            // The deletion is observed late at the leader.
             try $0.deleted("a", at: 200)
         }
         #expect(verdict.violations == [])
     }
 
-    // MARK: One rule each
+    // MARK: Individual rules
 
-    @Test func `Tokens that do not rise are seen`() throws {
+    @Test func `Tokens that do not increase are reported`() throws {
         let verdict = try verdict {
-            // Nobody waits for anybody: only the tokens are wrong.
+            // No contender waits for another; only the tokens are wrong.
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
             try $0.releases("a", at: 2)
@@ -152,7 +152,7 @@ import ZooKeeperTestKit
             $0.granted("c", 10, at: 21)
             try $0.releases("c", at: 22)
         }
-        // By its token b had been ahead of a.
+        // According to its token, b was ahead of a.
         #expect(
             verdict.violations.filter { $0.rule == .tokenOrder }
                 == [
@@ -162,7 +162,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations.filter { $0.rule != .tokenOrder } == [.fifo("a", overtaking: "b")])
     }
 
-    @Test func `A token that comes twice is seen`() {
+    @Test func `A duplicate token is reported`() {
         let verdict = verdict {
             $0.granted("a", 10, at: 1)
             $0.tell(2, .released("a"))
@@ -172,7 +172,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [.tokenOrder("b", token: token(10), after: token(10))])
     }
 
-    @Test func `Overtaking one who gives up later is seen`() throws {
+    @Test func `Overtaking a waiter that later stops waiting is reported`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 1)
@@ -184,22 +184,22 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [.fifo("b", overtaking: "a")])
     }
 
-    @Test func `What was seen at the leader may have been seen late`() throws {
-        func story(_ story: inout HistoryStory) throws {
-            try story.enters("a", 10, at: 0)
-            try story.enters("b", 11, at: 1)
-            story.granted("b", 11, at: 20)
-            try story.releases("b", at: 100)
-            try story.deleted("a", at: 60)
-            story.tell(61, .gaveUp("a"))
+    @Test func `The FIFO check allows for observation lag`() throws {
+        func scenario(_ scenario: inout HistoryStory) throws {
+            try scenario.enters("a", 10, at: 0)
+            try scenario.enters("b", 11, at: 1)
+            scenario.granted("b", 11, at: 20)
+            try scenario.releases("b", at: 100)
+            try scenario.deleted("a", at: 60)
+            scenario.tell(61, .gaveUp("a"))
         }
-        #expect(try verdict(story).violations == [])
+        #expect(try verdict(scenario).violations == [])
         var checker = HistoryChecker()
         checker.observationLag = .milliseconds(10)
-        #expect(try verdict(by: checker, story).violations == [.fifo("b", overtaking: "a")])
+        #expect(try verdict(by: checker, scenario).violations == [.fifo("b", overtaking: "a")])
     }
 
-    @Test func `Everyone who overtakes is named`() throws {
+    @Test func `Every contender that overtakes is reported`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 1)
@@ -218,7 +218,7 @@ import ZooKeeperTestKit
             ])
     }
 
-    @Test func `Two leases that say valid at once are seen`() throws {
+    @Test func `Two simultaneously valid leases are reported`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
@@ -231,7 +231,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [.overlap("a", "b", for: .milliseconds(8))])
     }
 
-    @Test func `A hold that nobody saw end overlaps the next`() throws {
+    @Test func `A hold with no recorded end overlaps the next`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
@@ -242,7 +242,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [.overlap("a", "b", for: .milliseconds(60))])
     }
 
-    @Test func `A lease that ran out and was renewed later overlaps nobody in between, but was not stopped`() {
+    @Test func `A lease renewed after expiry is a late cancellation but not an overlap`() {
         let verdict = verdict {
             $0.granted("a", 10, at: 0, until: 100)
             $0.granted("b", 11, at: 110, until: 150)
@@ -253,53 +253,53 @@ import ZooKeeperTestKit
         #expect(verdict.violations == [.lateCancellation("a", by: .milliseconds(40))])
     }
 
-    @Test func `Permits are shared, and no more than there are`() {
-        func story(_ permits: Int) -> (inout HistoryStory) -> Void {
-            { story in
-                story.granted(.init("a", permits: 2), 10, at: 0, until: 100)
-                story.granted("b", 11, at: 10, until: 100)
-                story.granted(.init("c", permits: permits), 12, at: 50, until: 90)
-                for name in ["a", "b"] { story.tell(60, .bodyEnded(.init(name, permits: name == "a" ? 2 : 1))) }
-                story.tell(70, .bodyEnded(.init("c", permits: permits)))
+    @Test func `Shared holds overlap only when they exceed the permit count`() {
+        func scenario(_ permits: Int) -> (inout HistoryStory) -> Void {
+            { scenario in
+                scenario.granted(.init("a", permits: 2), 10, at: 0, until: 100)
+                scenario.granted("b", 11, at: 10, until: 100)
+                scenario.granted(.init("c", permits: permits), 12, at: 50, until: 90)
+                for name in ["a", "b"] { scenario.tell(60, .bodyEnded(.init(name, permits: name == "a" ? 2 : 1))) }
+                scenario.tell(70, .bodyEnded(.init("c", permits: permits)))
             }
         }
         var checker = HistoryChecker()
         checker.permits = 4
-        #expect(verdict(by: checker, story(1)).isClean)
+        #expect(verdict(by: checker, scenario(1)).isClean)
         #expect(
-            verdict(by: checker, story(2)).violations == [
+            verdict(by: checker, scenario(2)).violations == [
                 .overlap(.init("a", permits: 2), .init("c", permits: 2), for: .milliseconds(10)),
                 .overlap("b", .init("c", permits: 2), for: .milliseconds(10)),
             ])
     }
 
-    @Test func `A waiter that is told nothing is seen, and one that waits too long`() throws {
-        func story(_ story: inout HistoryStory) throws {
-            // Has asked, and was never even seen in the queue.
-            story.tell(0, .asked("a"))
-            try story.enters("b", 11, at: 5)
-            story.granted("b", 11, at: 90)
-            try story.releases("b", at: 100)
-            story.tell(110, .asked("late"))
+    @Test func `Acquires that never finish or take too long are reported`() throws {
+        func scenario(_ scenario: inout HistoryStory) throws {
+            // This contender requests the lock but never appears in the queue.
+            scenario.tell(0, .asked("a"))
+            try scenario.enters("b", 11, at: 5)
+            scenario.granted("b", 11, at: 90)
+            try scenario.releases("b", at: 100)
+            scenario.tell(110, .asked("late"))
         }
-        let all = try verdict(story)
+        let all = try verdict(scenario)
         #expect(all.violations.map(\.rule) == [.stuckWaiter, .stuckWaiter])
         #expect(stuck(all) == ["a", "late"])
         var checker = HistoryChecker()
         checker.patience = .milliseconds(50)
-        let impatient = try verdict(by: checker, story)
-        #expect(impatient.violations.map(\.rule) == [.stuckWaiter, .stuckWaiter])
-        #expect(stuck(impatient) == ["a", "b"])
+        let withTimeLimit = try verdict(by: checker, scenario)
+        #expect(withTimeLimit.violations.map(\.rule) == [.stuckWaiter, .stuckWaiter])
+        #expect(stuck(withTimeLimit) == ["a", "b"])
     }
 
-    @Test func `A node that stays behind is seen`() throws {
+    @Test func `An orphaned znode is reported`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
             $0.tell(5, .bodyEnded("a"))
-            // Nobody was told of this one: the reply to its create was lost.
+            // No contender knows about this znode, because the reply to its create was lost.
             $0.tell(6, .nodeCreated(try $0.node("nobody's")))
-            // These two are in use.
+            // This znode is still in use.
             try $0.enters("b", 11, at: 7)
             $0.granted("b", 11, at: 8)
         }
@@ -307,7 +307,7 @@ import ZooKeeperTestKit
         #expect(verdict.violations == nodes.map { .orphanNode($0) })
     }
 
-    @Test func `A stale write that is accepted is seen, and a fresh one that is refused`() {
+    @Test func `Accepted stale writes and rejected fresh writes are reported`() {
         let stale = verdict {
             $0.write(10, accepted: true, at: 0)
             $0.write(11, accepted: true, at: 1)
@@ -323,7 +323,7 @@ import ZooKeeperTestKit
         #expect(fresh.violations == [.freshWrite(token: token(10)), .freshWrite(token: token(11))])
     }
 
-    @Test func `A holder that is not stopped before its deadline is seen`() throws {
+    @Test func `A holder that is not stopped before its deadline is reported`() throws {
         let late = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
@@ -331,7 +331,7 @@ import ZooKeeperTestKit
             try $0.releases("a", at: 140)
         }
         #expect(late.violations == [.lateCancellation("a", by: .milliseconds(30))])
-        // Whoever holds when the history ends may still be in time.
+        // A holder whose deadline lies after the end of the history may still be stopped in time.
         let open = verdict { $0.granted("a", 10, at: 1, until: 100) }
         #expect(open.violations == [])
         let never = verdict {
@@ -342,13 +342,13 @@ import ZooKeeperTestKit
         let just = verdict {
             $0.granted("a", 10, at: 1, until: 100)
             $0.tell(100, .cancelled("a"))
-            // A body may ignore it; the lease does not.
+            // The body may ignore the cancellation, but the lease still expires.
             $0.tell(400, .bodyEnded("a"))
         }
         #expect(just.violations == [])
     }
 
-    @Test func `A lease that says valid after the leader has deleted its node is seen`() throws {
+    @Test func `A lease that stays valid after its znode is deleted is reported`() throws {
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
@@ -361,24 +361,24 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: HistoryVerdict.Rule.allCases)
-    func `A rule that is left out is not judged`(rule: HistoryVerdict.Rule) throws {
-        func story(_ story: inout HistoryStory) throws {
-            try story.enters("a", 10, at: 0)
-            try story.enters("b", 9, at: 0)
-            story.granted("a", 10, at: 1, until: 20)
-            story.granted("b", 9, at: 2, until: 10)
-            try story.deleted("b", at: 5)
-            story.tell(15, .bodyEnded("b"))
-            story.tell(16, .asked("c"))
-            story.write(10, accepted: true, at: 17)
-            story.write(9, accepted: true, at: 18)
-            story.write(11, accepted: false, at: 19)
-            story.tell(19, .nodeCreated(try story.node("nobody's")))
+    func `An omitted rule is not checked`(rule: HistoryVerdict.Rule) throws {
+        func scenario(_ scenario: inout HistoryStory) throws {
+            try scenario.enters("a", 10, at: 0)
+            try scenario.enters("b", 9, at: 0)
+            scenario.granted("a", 10, at: 1, until: 20)
+            scenario.granted("b", 9, at: 2, until: 10)
+            try scenario.deleted("b", at: 5)
+            scenario.tell(15, .bodyEnded("b"))
+            scenario.tell(16, .asked("c"))
+            scenario.write(10, accepted: true, at: 17)
+            scenario.write(9, accepted: true, at: 18)
+            scenario.write(11, accepted: false, at: 19)
+            scenario.tell(19, .nodeCreated(try scenario.node("nobody's")))
         }
-        let all = Set(try verdict(story).violations.map(\.rule))
+        let all = Set(try verdict(scenario).violations.map(\.rule))
         #expect(all == Set(HistoryVerdict.Rule.allCases))
         var checker = HistoryChecker()
         checker.rules.remove(rule)
-        #expect(Set(try verdict(by: checker, story).violations.map(\.rule)) == all.subtracting([rule]))
+        #expect(Set(try verdict(by: checker, scenario).violations.map(\.rule)) == all.subtracting([rule]))
     }
 }

@@ -3,14 +3,14 @@ import ZooKeeperLocks
 
 @testable import ZooKeeperFaultKit
 
-/// What a verdict tells beside the rules.
+/// Tests the statistics in a verdict.
 @Suite struct HistoryFiguresTests {
-    @Test func `The longest gap is one in which somebody waits and nobody holds`() throws {
+    @Test func `The longest gap counts only time with a waiter and no holder`() throws {
         let verdict = try verdict {
-            // Nobody waits for 100 ms.
+            // The lock is free for 100 ms, but there is no waiter.
             $0.granted("a", 10, at: 0)
             try $0.releases("a", at: 10)
-            // Two wait, for 40 ms together, and then for 5 ms.
+            // The lock is free with waiters for 40 ms, and later for 5 ms.
             try $0.enters("b", 11, at: 110)
             try $0.enters("c", 12, at: 130)
             $0.granted("b", 11, at: 150)
@@ -21,7 +21,7 @@ import ZooKeeperLocks
         #expect(verdict.longestGap == .milliseconds(40))
     }
 
-    @Test func `The margins have a smallest and a middle, and are printed`() {
+    @Test func `The minimum and median margins are computed and printed`() {
         var verdict = HistoryVerdict()
         verdict.margins = [3, -1, 7, 5].map { .init("w", .milliseconds($0 * 100)) }
         #expect(verdict.smallestMargin == .milliseconds(-100))

@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperFaultKit
 
-/// Tells a history in milliseconds.
+/// Builds a lock history, with times given in milliseconds.
 struct HistoryStory {
     typealias Contender = LockHistory.Contender
 
@@ -20,7 +20,7 @@ struct HistoryStory {
         history.add(kind, at: at(milliseconds))
     }
 
-    /// The znode is there from its entry on.
+    /// Records that the contender requests the lock and joins the queue. Its znode is observed 1 ms later.
     mutating func enters(_ contender: Contender, _ czxid: Int64, at milliseconds: Int) throws {
         tell(milliseconds, .asked(contender))
         tell(milliseconds, .entered(contender, node: try node(contender), czxid: czxid))
@@ -37,7 +37,7 @@ struct HistoryStory {
         tell(milliseconds, .nodeDeleted(try node(contender)))
     }
 
-    /// The body ends, the lock is released, and its node is gone a moment later.
+    /// Records that the body ends and the lock is released. The znode's deletion is observed 2 ms later.
     mutating func releases(_ contender: Contender, at milliseconds: Int) throws {
         tell(milliseconds, .bodyEnded(contender))
         tell(milliseconds, .released(contender))
@@ -49,19 +49,19 @@ struct HistoryStory {
     }
 }
 
-/// Has a checker judge a story.
+/// Builds a history and returns the checker's verdict on it.
 func verdict(
-    by checker: HistoryChecker = .init(), _ tell: (inout HistoryStory) throws -> Void
+    by checker: HistoryChecker = .init(), _ build: (inout HistoryStory) throws -> Void
 ) rethrows -> HistoryVerdict {
-    var story = HistoryStory()
-    try tell(&story)
-    let verdict = checker.verdict(on: story.history)
-    // The order in which things were learned does not matter. (Of two that happen at once it does.)
+    var builder = HistoryStory()
+    try build(&builder)
+    let verdict = checker.verdict(on: builder.history)
+    // The verdict must not depend on the recording order, except among events at the same instant.
     var shuffled = LockHistory()
     var generator = SeededGenerator(seed: 3)
-    let strands = Dictionary(grouping: story.history.events, by: \.instant)
-    for instant in strands.keys.shuffled(using: &generator) {
-        for event in strands[instant] ?? [] { shuffled.add(event.kind, at: event.instant) }
+    let eventsByInstant = Dictionary(grouping: builder.history.events, by: \.instant)
+    for instant in eventsByInstant.keys.shuffled(using: &generator) {
+        for event in eventsByInstant[instant] ?? [] { shuffled.add(event.kind, at: event.instant) }
     }
     #expect(checker.verdict(on: shuffled) == verdict)
     return verdict

@@ -3,26 +3,27 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// The ensemble in memory against a real server: the same random steps at both have to look the same.
+/// Checks that `MemoryEnsemble` and a real server produce the same results for the same random steps.
 @Suite(.weighty) struct ConformanceTests {
     static let steps = 600
-    /// `CONFORMANCE_SEEDS=100` tries more than the ten of every day.
+    /// Ten seeds run by default. Set `CONFORMANCE_SEEDS`, for example to 100, to run more.
     static let seeds = 1...(getenv("CONFORMANCE_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? 10)
 
     @Test(arguments: seeds)
-    func randomStepsLookTheSame(seed: UInt64) async throws {
+    func randomStepsMatchRealServer(seed: UInt64) async throws {
         var generator = SeededGenerator(seed: seed)
         let steps = (0..<Self.steps).map { _ in ConformanceStep.random(clients: 3, using: &generator) }
         guard let (count, difference) = try await Self.firstDifference(steps) else { return }
         Issue.record("seed \(seed), step \(count):\n\(difference)")
-        // Steps that the difference does not need only hide its cause.
-        let needed = try await Self.shortest(Array(steps.prefix(count)), within: .seconds(60))
-        print("seed \(seed), what is left without steps that it does not need:")
+        // Shrink the run, because irrelevant steps hide the cause of the difference.
+        let needed = try await Self.shrink(Array(steps.prefix(count)), within: .seconds(60))
+        print("seed \(seed), after removing irrelevant steps:")
         print(needed.steps.map(\.description).joined(separator: "\n"), needed.difference, separator: "\n")
     }
 
-    /// What a waiter goes by whose predecessor is none of its business: it is not told that the znode is gone, but that the list has changed.
-    @Test func aDeletionIsToldToThoseWhoMayRead() async throws {
+    /// A waiter that has no permission to read its predecessor relies on this behaviour. It receives no event for the
+    /// znode's deletion, but it does receive one for the change to the parent's children.
+    @Test func deletionEventReachesOnlyClientsWithReadPermission() async throws {
         let (parent, node) = (NodePath(unchecked: "/a"), NodePath(unchecked: "/a/b"))
         let steps: [ConformanceStep] = [
             .requests(client: 0, [.authenticate(ConformanceNames.credentials[0])]),
@@ -36,7 +37,7 @@ import ZooKeeperTestKit
         #expect(try await Self.firstDifference(steps) == nil)
     }
 
-    /// The number of steps up to the first difference, and what differs.
+    /// Returns the number of steps up to the first difference and a description of it, or `nil` if there is none.
     static func firstDifference(_ steps: [ConformanceStep]) async throws -> (Int, String)? {
         let server = try await SharedServer.server.value
         return try await SharedServer.withRoot { configuration in
@@ -69,12 +70,12 @@ import ZooKeeperTestKit
         }
     }
 
-    private static func shortest(
-        _ steps: [ConformanceStep], within patience: Duration
+    private static func shrink(
+        _ steps: [ConformanceStep], within timeLimit: Duration
     ) async throws -> (steps: [ConformanceStep], difference: String) {
-        let end = ContinuousClock.now + patience
+        let end = ContinuousClock.now + timeLimit
         var steps = steps
-        var difference = "not again"
+        var difference = "not reproduced"
         var size = max(1, steps.count / 2)
         while ContinuousClock.now < end {
             var start = 0
@@ -95,7 +96,7 @@ import ZooKeeperTestKit
 }
 
 extension ConformanceStep {
-    /// A server deletes the ephemeral znodes of a session in the order of a hash table.
+    /// Whether events may arrive in any order. A server deletes a session's ephemeral znodes in hash table order.
     var isOrderFree: Bool {
         if case .requests = self { false } else { true }
     }

@@ -4,11 +4,11 @@ import Testing
 @testable import ZooKeeperTestKit
 
 extension TestEnsembleTests {
-    /// As those of one server, for several.
+    /// The ensemble counterpart of `TestServerCleanUpTests`.
     @Suite struct CleanUp {
         private struct Failure: Error {}
 
-        @Test func `Nothing is left of members in whatever state, and the body's error arrives`() async throws {
+        @Test func `Members in any state are cleaned up and the body's error is rethrown`() async throws {
             try await TestServerTraces.expectNone { environment in
                 await #expect(throws: Failure.self) {
                     try await TestEnsemble.with(environment: environment) { ensemble in
@@ -23,7 +23,7 @@ extension TestEnsembleTests {
             }
         }
 
-        @Test func `Nothing is left when the task is cancelled in the body`() async throws {
+        @Test func `Members are cleaned up when the task is cancelled in the body`() async throws {
             try await TestServerTraces.expectNone { environment in
                 let (started, start) = AsyncStream<Void>.makeStream()
                 let task = Task {
@@ -39,7 +39,7 @@ extension TestEnsembleTests {
         }
 
         @Test(arguments: [0, 5, 50, 500])
-        func `Nothing is left when the task is cancelled during the start`(milliseconds: Int) async throws {
+        func `Members are cleaned up when the task is cancelled during startup`(milliseconds: Int) async throws {
             try await TestServerTraces.expectNone { environment in
                 let task = Task {
                     try await TestEnsemble.with(environment: environment) { _ in
@@ -52,7 +52,7 @@ extension TestEnsembleTests {
             }
         }
 
-        @Test func `Nothing is left when a member cannot start`() async throws {
+        @Test func `Members are cleaned up when one fails to start`() async throws {
             try await TestServerTraces.expectNone { environment in
                 var configuration = TestEnsemble.Configuration()
                 configuration.member.additionalSettings = ["tickTime": "soon"]

@@ -5,18 +5,18 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension TestEnsembleTests {
-    /// What becomes of sessions.
+    /// Tests how client sessions behave when members fail.
     @Suite struct Clients {
-        /// With sessions of 80 s, whose leases outlast a restart of all members, also where that takes ten seconds.
+        /// Allows 80 s sessions, whose leases outlast a restart of all members even if it takes ten seconds.
         private static let configuration = {
             var configuration = TestEnsemble.Configuration()
             configuration.tickTime = .seconds(4)
-            // An election that has led nowhere is given up after this, with such ticks after 20 seconds.
+            // A stalled election is abandoned after this many ticks, which is 20 seconds here.
             configuration.initLimit = 5
             return configuration
         }()
 
-        @Test func `The session and its ephemerals outlive the leader`() async throws {
+        @Test func `A session and its ephemeral znodes survive a leader crash`() async throws {
             try await TestEnsemble.with { ensemble in
                 try await ZooKeeperClient.with(.ensemble(ensemble)) { client in
                     let session = try #require(client.sessionID)
@@ -24,9 +24,9 @@ extension TestEnsembleTests {
                     try await client.create(path, mode: .ephemeral)
                     let states = client.states
                     let leader = try await ensemble.leader()
-                    try await timing("A client wrote again after the leader was killed") {
+                    try await timing("Time from killing the leader to the next write") {
                         try await leader.kill()
-                        // No member serves without a leader, so the connection breaks wherever it led to.
+                        // No member serves clients without a leader, so the connection drops whichever member it used.
                         _ = await first(of: states) { $0 == .suspended }
                         _ = await first(of: states) { $0 == .connected }
                         try await client.set(path, data: [1])
@@ -35,7 +35,7 @@ extension TestEnsembleTests {
                     #expect(client.connectedServer != leader.connectString)
                     let stat = try #require(try await client.exists(path))
                     #expect(stat.ephemeralOwner == session)
-                    // Nor does it end when the quorum is whole again.
+                    // The session also survives the killed member rejoining the ensemble.
                     try await leader.restart()
                     #expect(try await client.exists(path)?.ephemeralOwner == session)
                     #expect(client.sessionID == session)
@@ -43,8 +43,9 @@ extension TestEnsembleTests {
             }
         }
 
-        /// The member goes on accepting connections. Whoever tries it a second time has no time left for another one.
-        @Test(.allowsForLateness(of: .seconds(1))) func `A frozen member costs no session`() async throws {
+        /// A paused member still accepts connections. A client that tried it a second time would have no time left to
+        /// reach another member.
+        @Test(.allowsForLateness(of: .seconds(1))) func `Sessions survive a paused member`() async throws {
             try await TestEnsemble.with { ensemble in
                 var clients: [ZooKeeperClient] = []
                 for _ in 0..<12 {
@@ -70,8 +71,8 @@ extension TestEnsembleTests {
             }
         }
 
-        /// All members have the same host, which is all that the C client compares.
-        @Test func `A member that is taken off the list is left`() async throws {
+        /// All members share one host, and the C client compares only hosts.
+        @Test func `A client leaves a member that is removed from its server list`() async throws {
             try await TestEnsemble.with { ensemble in
                 try await ZooKeeperClient.with(.ensemble(ensemble)) { client in
                     let session = client.sessionID
@@ -90,7 +91,7 @@ extension TestEnsembleTests {
             }
         }
 
-        @Test func `Sessions, ephemerals and watches outlive a restart of all members`() async throws {
+        @Test func `Sessions, ephemeral znodes and watches survive a restart of all members`() async throws {
             try await TestEnsemble.with { ensemble in
                 try await ZooKeeperClient.with(.ensemble(ensemble)) { client in
                     let session = try #require(client.sessionID)
@@ -103,7 +104,7 @@ extension TestEnsembleTests {
 
                     #expect(client.sessionID == session)
                     #expect(try await client.exists(ephemeral)?.ephemeralOwner == session)
-                    // Another session changes it: the watch that was set before the stop tells.
+                    // A change by another session triggers the watch that was set before the restart.
                     try await ZooKeeperClient.with(.ensemble(ensemble)) { other in
                         _ = try await other.set(watched, data: [1])
                     }
@@ -112,7 +113,7 @@ extension TestEnsembleTests {
             }
         }
 
-        @Test func `A lock's holder and queue outlive a restart of all members`() async throws {
+        @Test func `A lock's holder and queue survive a restart of all members`() async throws {
             try await TestEnsemble.with(configuration: Self.configuration) { ensemble in
                 var waiting: [ZooKeeperClient] = []
                 for _ in 0..<5 { waiting.append(try await .connect(.ensemble(ensemble))) }
@@ -139,13 +140,13 @@ extension TestEnsembleTests {
                     #expect(Set(try await client.children(lock.path)) == queue)
                     #expect(grants.all.isEmpty)
                     await lease.release()
-                    try await timing("Five waiters were granted in turn") {
+                    try await timing("Time to grant the lock to five waiters") {
                         for task in tasks { try await task.value }
                     }
                     #expect(grants.all.map(\.waiter) == [0, 1, 2, 3, 4])
                     let tokens = [lease.fencingToken] + grants.all.map(\.token)
                     #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 })
-                    // The member that is asked may hear of the last removal later than the one that made it.
+                    // This client's member may apply the last deletion later than the member that received the request.
                     try await expectNobodyLeft(at: lock.path, client)
                 }
                 for client in waiting { await client.close() }
@@ -157,12 +158,12 @@ extension TestEnsembleTests {
             var token: FencingToken
         }
 
-        /// Stops all members and starts them again; returns when the client is connected again.
+        /// Stops and restarts all members, and returns once the client has reconnected.
         private func restartAll(_ ensemble: TestEnsemble, _ client: ZooKeeperClient) async throws {
             let states = client.states
-            try await timing("A client was connected again after all members were stopped and started") {
-                await timing("All members were stopped") { await ensemble.stop() }
-                try await timing("All members were started") { try await ensemble.start() }
+            try await timing("Time to restart all members and reconnect") {
+                await timing("Time to stop all members") { await ensemble.stop() }
+                try await timing("Time to start all members") { try await ensemble.start() }
                 _ = await first(of: states) { $0 == .suspended }
                 let next = await first(of: states) { $0 != .suspended }
                 #expect(next == .connected)
@@ -172,7 +173,7 @@ extension TestEnsembleTests {
 }
 
 extension ZooKeeperClient.Configuration {
-    /// For an ensemble that loses members: with the longest session that its ticks allow.
+    /// Returns a configuration with the longest session timeout that the ensemble allows, to survive member failures.
     fileprivate static func ensemble(_ ensemble: TestEnsemble) -> Self {
         quiet(ensemble.connectString).with(sessionTimeout: ensemble.tickTime * 20)
     }

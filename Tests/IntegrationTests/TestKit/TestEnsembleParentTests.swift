@@ -5,24 +5,26 @@ import Testing
 
 extension TestEnsembleTests {
     @Suite struct Parents {
-        @Test func `Nothing is left when the process that started the ensemble is killed`() async throws {
+        @Test func `Members are cleaned up when the process that started them is killed`() async throws {
             try await TestServerTraces.expectNone { environment in
                 let parent = try #require(environment["TMPDIR"])
-                let demonstration = try Self.start(
+                let demo = try Self.start(
                     Self.program(), ["--ensemble", "--rounds", "1000"], directory: parent)
-                // The members record their processes when they are launched.
-                try await Self.until("three members run") {
+                // Each member records its PID when it is launched.
+                try await Self.until("three members are running") {
                     let servers = TestServerTraces.processes(mentioning: "QuorumPeerMain")
                     return TestServerTraces.processes(mentioning: parent).count(where: servers.contains) == 3
                 }
-                #expect(kill(demonstration, SIGKILL) == 0)
+                #expect(kill(demo, SIGKILL) == 0)
                 var status: Int32 = 0
-                #expect(waitpid(demonstration, &status, 0) == demonstration)
-                try await Self.until("all is gone") { TestServerTraces.processes(mentioning: parent).isEmpty }
+                #expect(waitpid(demo, &status, 0) == demo)
+                try await Self.until("all processes have exited") {
+                    TestServerTraces.processes(mentioning: parent).isEmpty
+                }
             }
         }
 
-        /// The demonstration stands where the tests do.
+        /// Returns the path of the demo executable, which is in the same directory as the test executable.
         private static func program() throws -> String {
             var buffer = [CChar](repeating: 0, count: 4096)
             let count = readlink("/proc/self/exe", &buffer, buffer.count)
@@ -48,8 +50,8 @@ extension TestEnsembleTests {
         private static func until(_ what: String, _ condition: () -> Bool) async throws {
             let deadline = ContinuousClock.now + .seconds(30)
             while !condition() {
-                try #require(ContinuousClock.now < deadline, "not after 30 seconds: \(what)")
-                // Other processes tell nobody here when they start and end.
+                try #require(ContinuousClock.now < deadline, "timed out after 30 seconds waiting until \(what)")
+                // There is no notification when unrelated processes start or exit, so poll.
                 try await Task.sleep(for: .milliseconds(20))
             }
         }

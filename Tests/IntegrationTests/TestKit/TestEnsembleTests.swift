@@ -4,11 +4,11 @@ import ZooKeeper
 
 @testable import ZooKeeperTestKit
 
-/// One after the other: each needs three JVMs.
+/// These tests run serially, because each one needs three JVMs.
 @Suite(.weighty, .serialized) struct TestEnsembleTests {}
 
 extension TestServer {
-    /// Asks until the member answers: on a busy machine that may take longer than ``mode()`` waits.
+    /// Polls until the member responds, which on a busy machine can take longer than the timeout of ``mode()``.
     fileprivate func knownMode() async -> String {
         while true {
             if let mode = await mode() { return mode }
@@ -31,12 +31,12 @@ extension TestEnsembleTests {
 
                 let leader = try await ensemble.leader()
                 #expect(await leader.knownMode() == "leader")
-                // Those that have answered in time.
+                // `followers()` returns only the members that responded in time, so retry.
                 var followers: [TestServer] = []
                 while followers.count < 2 { followers = try await ensemble.followers() }
                 #expect(followers.count == 2)
                 #expect(!followers.contains { $0 === leader })
-                // Each speaks for the same ensemble: what one has written the others know.
+                // All members belong to the same ensemble, so a write through one is visible through the others.
                 let path = try NodePath("/written")
                 let first = ensemble.members[0].connectString
                 _ = try await ZooKeeperClient.with(.brief(first)) { client in try await client.create(path) }
@@ -50,22 +50,22 @@ extension TestEnsembleTests {
             }
         }
 
-        @Test func `A killed leader is replaced, and comes back as a follower`() async throws {
+        @Test func `A killed leader is replaced and rejoins as a follower`() async throws {
             try await TestEnsemble.with { ensemble in
                 let first = try await ensemble.leader()
-                let second = try await timing("Another led after the leader was killed") {
+                let second = try await timing("Time to replace the killed leader") {
                     try await first.kill()
                     return try await ensemble.leader()
                 }
                 #expect(second !== first)
-                try await timing("The killed member served again") { try await first.restart() }
+                try await timing("Time to restart the killed member") { try await first.restart() }
                 #expect(await first.knownMode() == "follower")
                 #expect(try await ensemble.leader() === second)
                 while try await !ensemble.followers().contains(where: { $0 === first }) {}
             }
         }
 
-        @Test func `A paused follower does not matter, and goes on`() async throws {
+        @Test func `The ensemble tolerates a paused follower, which recovers when resumed`() async throws {
             try await TestEnsemble.with { ensemble in
                 let leader = try await ensemble.leader()
                 let follower = try #require(try await ensemble.followers().first)
@@ -73,36 +73,36 @@ extension TestEnsembleTests {
                 #expect(await follower.mode() == nil)
                 #expect(try await ensemble.leader() === leader)
                 #expect(try await ensemble.followers().count == 1)
-                // The other two still are a quorum.
+                // The other two members still form a quorum.
                 _ = try await ZooKeeperClient.with(.brief(leader.connectString)) { client in
                     try await client.create(NodePath("/written"))
                 }
                 try follower.resume()
-                await timing("The paused follower answered again") {
+                await timing("Time for the resumed follower to respond") {
                     while await follower.mode() != "follower" { await Task.yield() }
                 }
             }
         }
 
-        @Test func `A leader that is paused for too long is replaced, and follows when it goes on`() async throws {
+        @Test func `A leader that is paused for too long is replaced and resumes as a follower`() async throws {
             try await TestEnsemble.with { ensemble in
                 let first = try await ensemble.leader()
-                let second = try await timing("Another led after the leader was paused (syncLimit 5 s)") {
+                let second = try await timing("Time to replace the paused leader (syncLimit 5 s)") {
                     try first.pause()
                     return try await ensemble.leader()
                 }
                 #expect(second !== first)
                 try first.resume()
-                await timing("The paused leader followed") {
+                await timing("Time for the resumed leader to become a follower") {
                     while await first.mode() != "follower" { await Task.yield() }
                 }
                 #expect(try await ensemble.leader() === second)
             }
         }
 
-        @Test func `Without a quorum a restart fails in time, and a start of all works`() async throws {
+        @Test func `Restarting one member without a quorum times out, but starting all succeeds`() async throws {
             var configuration = TestEnsemble.Configuration()
-            // The one that is alone waits for as long, but three have to start within it, also on a busy machine.
+            // The lone member waits this long, but it must also be enough for three members to start on a busy machine.
             configuration.member.startTimeout = .seconds(30)
             try await TestEnsemble.with(configuration: configuration) { ensemble in
                 await ensemble.stop()
@@ -118,14 +118,14 @@ extension TestEnsembleTests {
                 #expect(!ensemble.members[0].isRunning)
                 try await ensemble.start()
                 for member in ensemble.members { _ = await member.knownMode() }
-                // Those that run are left alone.
+                // Running members are not restarted.
                 let before = try ensemble.members.map { try TestServerTraces.processIdentifier(of: $0) }
                 try await ensemble.start()
                 #expect(try ensemble.members.map { try TestServerTraces.processIdentifier(of: $0) } == before)
             }
         }
 
-        @Test(arguments: [-1, 0, 1, 10]) func `What is no ensemble is refused`(size: Int) async {
+        @Test(arguments: [-1, 0, 1, 10]) func `An invalid ensemble size is rejected`(size: Int) async {
             let error = await #expect(throws: TestKitError.self) { try await TestEnsemble.with(size) { _ in } }
             #expect(error?.code == .invalidConfiguration)
         }

@@ -6,7 +6,7 @@ import Testing
 @Suite(.weighty) struct TestServerCleanUpTests {
     private struct Failure: Error {}
 
-    @Test func `Nothing is left after a body that returns`() async throws {
+    @Test func `The server is cleaned up when the body returns`() async throws {
         try await TestServerTraces.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
                 #expect(!TestServerTraces.processes(mentioning: server.directory).isEmpty)
@@ -14,7 +14,7 @@ import Testing
         }
     }
 
-    @Test func `Nothing is left after a body that throws, and its error arrives`() async throws {
+    @Test func `The server is cleaned up and the error is rethrown when the body throws`() async throws {
         try await TestServerTraces.expectNone { environment in
             await #expect(throws: Failure.self) {
                 try await TestServer.with(.init(), environment: environment) { _ in throw Failure() }
@@ -22,14 +22,14 @@ import Testing
         }
     }
 
-    @Test func `Nothing is left of a paused or killed server`() async throws {
+    @Test func `A paused or killed server is cleaned up`() async throws {
         try await TestServerTraces.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { try $0.pause() }
             try await TestServer.with(.init(), environment: environment) { try await $0.kill() }
         }
     }
 
-    @Test func `Nothing is left when the task is cancelled in the body`() async throws {
+    @Test func `The server is cleaned up when the task is cancelled in the body`() async throws {
         try await TestServerTraces.expectNone { environment in
             let (started, start) = AsyncStream<Void>.makeStream()
             let task = Task {
@@ -44,9 +44,9 @@ import Testing
         }
     }
 
-    // The delays reach every phase of a start: before the guardian, at the launch, and while the server comes up.
+    // The delays cover every phase of startup: before the guardian starts, at launch, and while the server initializes.
     @Test(arguments: [0, 1, 2, 4, 8, 16, 32, 64, 128, 256])
-    func `Nothing is left when the task is cancelled during the start`(milliseconds: Int) async throws {
+    func `The server is cleaned up when the task is cancelled during startup`(milliseconds: Int) async throws {
         try await TestServerTraces.expectNone { environment in
             let task = Task {
                 try await TestServer.with(.init(), environment: environment) { _ in
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func `Nothing is left when the start fails, and the error has the log`() async throws {
+    @Test func `A failed start is cleaned up and its error includes the log`() async throws {
         try await TestServerTraces.expectNone { environment in
             var configuration = TestServer.Configuration()
             configuration.additionalSettings = ["tickTime": "soon"]
@@ -71,7 +71,7 @@ import Testing
         }
     }
 
-    @Test func `A taken port is recognised, and nothing is left of the attempts`() async throws {
+    @Test func `A port conflict is reported and every attempt is cleaned up`() async throws {
         try await TestServerTraces.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { first in
                 var configuration = TestServer.Configuration()
@@ -86,11 +86,11 @@ import Testing
         }
     }
 
-    @Test func `Nothing is left when the server is too slow`() async throws {
+    @Test func `The server is cleaned up when startup times out`() async throws {
         try await TestServerTraces.expectNone { environment in
             var configuration = TestServer.Configuration()
             configuration.startTimeout = .milliseconds(1)
-            // Where nobody asks it, so that it is too slow also for a test that is late.
+            // Listen on a port that is never probed, so that startup times out even if the test itself is delayed.
             let elsewhere = try PortReservation.any()
             configuration.additionalSettings = ["clientPort": String(elsewhere.port)]
             let error = await #expect(throws: TestKitError.self) {
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `Nothing is left when the guardian was killed`() async throws {
+    @Test func `The server is cleaned up even if the guardian was killed`() async throws {
         try await TestServerTraces.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
                 let guardians = TestServerTraces.processes(mentioning: "zookeeper-testkit-guardian")
@@ -112,16 +112,16 @@ import Testing
         }
     }
 
-    @Test func `The guardian kills nobody whose number was recorded by mistake`() async throws {
+    @Test func `The guardian does not kill an unrelated process with a stale PID`() async throws {
         try await TestServerTraces.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
-                // As if the server's number had gone to this process: it must live on to end the test.
+                // Simulate this process reusing the server's PID. It must survive for the test to finish.
                 try ServerFiles.write("\(getpid())\n", to: server.directory + "/stale.pid")
             }
         }
     }
 
-    @Test func `Without Java the error names what installs it`() async throws {
+    @Test func `The error for missing Java includes the install commands`() async throws {
         try await TestServerTraces.expectNone { environment in
             let bare = environment.merging(["PATH": "/nonexistent", "JAVA_HOME": "/nonexistent"]) { $1 }
                 .filter { $0.key != "ZOOKEEPER_JAVA" }
@@ -134,7 +134,7 @@ import Testing
         }
     }
 
-    @Test func `An unusable temporary directory is named`() async throws {
+    @Test func `The error for an unusable temporary directory includes its path`() async throws {
         let environment = EnvironmentVariables.current().merging(["TMPDIR": "/nonexistent"]) { $1 }
         let error = await #expect(throws: TestKitError.self) {
             try await TestServer.with(.init(), environment: environment) { _ in }
@@ -144,7 +144,7 @@ import Testing
         #expect(error?.description.contains("No such file or directory") == true)
     }
 
-    @Test func `A server that escapes its scope cannot be started again`() async throws {
+    @Test func `A server that escapes its scope cannot be restarted`() async throws {
         let server = try await TestServer.with { $0 }
         let error = await #expect(throws: TestKitError.self) { try await server.restart() }
         #expect(error?.code == .notRunning)

@@ -3,7 +3,7 @@ import Testing
 @testable import ZooKeeperTestKit
 
 @Suite(.weighty) struct TestServerLifecycleTests {
-    /// The transaction id of the server's last write.
+    /// Returns the zxid of the server's last write.
     private func lastTransaction(_ server: TestServer) async throws -> Int {
         let line = try #require(
             try await server.fourLetterWord("srvr").split(separator: "\n").first { $0.hasPrefix("Zxid: 0x") }
@@ -11,7 +11,7 @@ import Testing
         return try #require(Int(line.dropFirst("Zxid: 0x".count), radix: 16))
     }
 
-    /// Opens a session with the bare protocol, which is a write, and waits for the answer.
+    /// Opens a session using the raw protocol, which counts as a write, and waits for the response.
     private func openSession(_ server: TestServer) throws {
         let connection = try LoopbackConnection(port: server.port)
         let deadline = ContinuousClock.now + .seconds(10)
@@ -22,25 +22,25 @@ import Testing
         _ = try #require(try connection.receive(until: deadline))
     }
 
-    @Test func `A server starts and answers`() async throws {
+    @Test func `A started server responds to four-letter commands`() async throws {
         let clock = ContinuousClock()
         let start = clock.now
         try await TestServer.with { server in
             print("A test server was ready after \(start.duration(to: clock.now)).")
             #expect(server.connectString == "127.0.0.1:\(server.port)")
             #expect(server.tickTime == .milliseconds(500))
-            let answers = (
+            let responses = (
                 ruok: try await server.fourLetterWord("ruok"), srvr: try await server.fourLetterWord("srvr"),
                 mntr: try await server.fourLetterWord("mntr")
             )
-            #expect(answers.ruok == "imok")
-            #expect(answers.srvr.contains("Mode: standalone"))
-            #expect(answers.mntr.contains("zk_server_state\tstandalone"))
+            #expect(responses.ruok == "imok")
+            #expect(responses.srvr.contains("Mode: standalone"))
+            #expect(responses.mntr.contains("zk_server_state\tstandalone"))
             #expect(server.logTail.contains("Processing mntr command"))
         }
     }
 
-    @Test func `The body's value is returned, and the server is gone then`() async throws {
+    @Test func `The body's value is returned after the server has exited`() async throws {
         let (port, directory, pid) = try await TestServer.with { server in
             #expect(TestServerTraces.exists(server.directory))
             return (server.port, server.directory, try TestServerTraces.processIdentifier(of: server))
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `Two servers run next to each other`() async throws {
+    @Test func `Two servers run independently`() async throws {
         try await TestServer.with { first in
             try await TestServer.with { second in
                 #expect(first.port != second.port)
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func `Restart replaces a running and a paused server`() async throws {
+    @Test func `Restart replaces a running or paused server`() async throws {
         try await TestServer.with { server in
             for isPaused in [false, true] {
                 let pid = try TestServerTraces.processIdentifier(of: server)
@@ -100,7 +100,7 @@ import Testing
         }
     }
 
-    @Test func `A stopped server can start again`() async throws {
+    @Test func `A stopped server can be restarted`() async throws {
         try await TestServer.with { server in
             await server.stop()
             await #expect(throws: TestKitError.self) { try await server.fourLetterWord("ruok") }
@@ -110,29 +110,29 @@ import Testing
         }
     }
 
-    @Test func `A paused server does not answer until it goes on`() async throws {
+    @Test func `A paused server does not respond until it is resumed`() async throws {
         try await TestServer.with { server in
             try server.pause()
             try server.pause()
             let clock = ContinuousClock()
             let start = clock.now
-            let silence = await #expect(throws: TestKitError.self) {
+            let timeoutError = await #expect(throws: TestKitError.self) {
                 try await server.fourLetterWord("ruok", timeout: .milliseconds(300))
             }
-            #expect(silence?.code == .noAnswer)
+            #expect(timeoutError?.code == .noAnswer)
             #expect((.milliseconds(300)..<(.seconds(5))).contains(start.duration(to: clock.now)))
 
             try server.resume()
             #expect(try await server.fourLetterWord("ruok") == "imok")
-            // Cancellation does not wait for the answer either.
+            // A cancelled request does not wait for the response.
             try server.pause()
-            let question = Task { try await server.fourLetterWord("ruok", timeout: .seconds(60)) }
-            question.cancel()
-            await #expect(throws: CancellationError.self) { try await question.value }
+            let request = Task { try await server.fourLetterWord("ruok", timeout: .seconds(60)) }
+            request.cancel()
+            await #expect(throws: CancellationError.self) { try await request.value }
         }
     }
 
-    @Test func `Of two restarts at once one is refused or both succeed in turn`() async throws {
+    @Test func `At least one concurrent restart succeeds and the others fail cleanly`() async throws {
         try await TestServer.with { server in
             let outcomes = await withTaskGroup(of: TestKitError.Code?.self) { group in
                 for _ in 0..<4 {

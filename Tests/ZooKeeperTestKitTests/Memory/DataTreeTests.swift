@@ -2,7 +2,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// What is awkward to bring about at a server.
+/// Tests cases that are difficult to reproduce on a real server.
 @Suite struct DataTreeTests {
     private static let world = [Identity(scheme: "ip", id: "127.0.0.1")]
 
@@ -11,8 +11,9 @@ import ZooKeeperTestKit
         return tree.apply(LoggedChange(zxid: tree.lastZxid + 1, time: 0, session: 1, change: change)).result
     }
 
-    /// Measured at a server of version 3.8.0 whose log was changed so: numbers do not become negative, the last is given again.
-    @Test func theLastSequenceNumberIsGivenAgainAndAgain() {
+    /// Observed on a 3.8.0 server whose log was edited to bring the counter near its maximum: sequence numbers do not
+    /// become negative, and the last one is reused.
+    @Test func maximumSequenceNumberIsReused() {
         var tree = DataTree()
         let parent = NodePath(unchecked: "/p")
         _ = Self.apply(.create("/p"), &tree)
@@ -32,7 +33,7 @@ import ZooKeeperTestKit
         if case .success(.created(let path, _)) = result { path.string } else { nil }
     }
 
-    @Test func sequenceNumbersArePrintedAsJavaDoes() {
+    @Test func sequenceNumbersAreFormattedAsInJava() {
         #expect(SequentialName.suffix(0) == "0000000000")
         #expect(SequentialName.suffix(.max) == "2147483647")
         #expect(SequentialName.suffix(-1) == "-000000001")
@@ -54,7 +55,7 @@ import ZooKeeperTestKit
         #expect(tree.nodes == before)
     }
 
-    @Test func watchesThatAreSetAgainTellWhatHasHappenedSince() {
+    @Test func restoredWatchesReportMissedChanges() {
         var tree = DataTree()
         for path in ["/same", "/changed", "/parent"] { _ = Self.apply(.create(path), &tree) }
         let seen = tree.lastZxid
@@ -72,7 +73,7 @@ import ZooKeeperTestKit
             ])
     }
 
-    @Test func oneConnectionIsToldOnceThatAZnodeIsGone() throws {
+    @Test func connectionReceivesOneEventPerDeletion() throws {
         let harness = ModelHarness(members: 1)
         let watcher = try #require(harness.connect(to: 0))
         let path = NodePath(unchecked: "/a")
@@ -88,8 +89,8 @@ import ZooKeeperTestKit
         #expect(events == ["deleted /a", "childrenChanged /"])
     }
 
-    /// The value that the digest scheme gives is that of the server's own tool, `DigestAuthenticationProvider`.
-    @Test func digestsAreThoseOfTheServers() {
+    /// The expected value comes from the server's own `DigestAuthenticationProvider` tool.
+    @Test func digestMatchesServerImplementation() {
         let credential = Credential.digest(user: "super", password: "test")
         let identity = Identity(credential, at: Identity(scheme: "ip", id: "127.0.0.1"))
         #expect(identity?.id == "super:D/InIHSb7yEEbrWz8b9l71RjZJU=")

@@ -2,31 +2,33 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Several members: what is late, what is cut off, who leads.
+/// Tests replication lag, partitions and leader election in the ensemble model.
 @Suite struct EnsembleModelTests {
-    /// Measured with real servers: a holder whose member is cut off goes on reading its own znode after the leader has deleted it.
-    @Test func aCutOffMemberAnswersReadsAfterTheLeaderHasExpiredTheSession() throws {
+    /// Observed on real servers: a holder connected to a partitioned member can still read its own znode after the
+    /// leader has deleted it.
+    @Test func partitionedMemberServesReadsAfterLeaderExpiresSession() throws {
         let harness = ModelHarness(members: 3)
         let holder = try #require(harness.connect(to: 1))
         let other = try #require(harness.connect(to: 0))
         #expect(harness.ask(.create("/lock", .ephemeral), on: holder).isSuccess)
         harness.model.isolate(MemberID(1))
         var lost: Int64?
-        var believed: Int64 = 0
+        var lastSeenByHolder: Int64 = 0
         for _ in 0..<200 {
             harness.pass(100, pinging: [holder, other])
             if lost == nil, harness.ask(.exists("/lock"), on: other).code == .noNode { lost = harness.model.now }
-            if harness.ask(.exists("/lock"), on: holder).isSuccess { believed = harness.model.now }
+            if harness.ask(.exists("/lock"), on: holder).isSuccess { lastSeenByHolder = harness.model.now }
         }
         let at = try #require(lost)
-        // Timeout 4 s, tick 1 s: not before 4 s after the last touch, and not a tick and a ping later.
+        // With a 4 s timeout and a 1 s tick, the session expires at least 4 s after its last activity, and at most one
+        // tick and one ping later than that.
         #expect((4000...6500).contains(at), "\(at)")
-        // It notices after syncLimit ticks.
-        #expect(believed > at + 3000 && believed < 10_500, "\(believed)")
+        // The member notices the partition only after `syncLimit` ticks.
+        #expect(lastSeenByHolder > at + 3000 && lastSeenByHolder < 10_500, "\(lastSeenByHolder)")
         #expect(harness.isClosed(holder))
     }
 
-    @Test func aWriteThroughACutOffMemberHangs() throws {
+    @Test func writeThroughPartitionedMemberBlocksUntilHealed() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         harness.model.isolate(MemberID(1))
@@ -34,7 +36,7 @@ import ZooKeeperTestKit
         let read = harness.send(.exists("/"), on: client)
         harness.pass(3000, pinging: [client])
         #expect(harness.answer(write, on: client) == nil)
-        // Answers come in the order of the requests.
+        // Responses are sent in request order, so the read waits too.
         #expect(harness.answer(read, on: client) == nil)
         harness.model.heal()
         harness.settle()
@@ -42,21 +44,21 @@ import ZooKeeperTestKit
         #expect(harness.answer(read, on: client).isSuccess)
     }
 
-    @Test func aFollowerThatLagsShowsThePastUntilItsClientSyncs() throws {
+    @Test func laggingFollowerServesStaleReadsUntilSync() throws {
         let harness = ModelHarness(members: 3)
         let late = MemberID(2)
         let reader = try #require(harness.connect(to: 2))
         let writer = try #require(harness.connect(to: 0))
-        let isQuick: (Link) -> Bool = { $0 != .between(MemberID(0), late) }
+        let isUndelayed: (Link) -> Bool = { $0 != .between(MemberID(0), late) }
         let write = harness.send(.create("/a"), on: writer)
-        harness.settle(where: isQuick)
+        harness.settle(where: isUndelayed)
         #expect(harness.answer(write, on: writer).isSuccess)
         let before = harness.send(.exists("/a"), on: reader)
-        harness.settle(where: isQuick)
+        harness.settle(where: isUndelayed)
         #expect(harness.answer(before, on: reader).code == .noNode)
         let sync = harness.send(.sync, on: reader)
         let after = harness.send(.exists("/a"), on: reader)
-        harness.settle(where: isQuick)
+        harness.settle(where: isUndelayed)
         #expect(harness.answer(sync, on: reader) == nil)
         harness.settle()
         #expect(harness.answer(sync, on: reader).isSuccess)
@@ -72,13 +74,13 @@ import ZooKeeperTestKit
         let write = harness.send(.create("/b"), on: client)
         harness.settle()
         #expect(harness.answer(write, on: client) == nil)
-        // The leader misses its followers, gives up, and closes the connections of its clients.
+        // The leader times out waiting for its followers, steps down and closes its client connections.
         harness.pass(12_000, pinging: [client])
         #expect(harness.leaders().isEmpty)
         #expect(harness.isClosed(client))
     }
 
-    @Test func aWatchFiresWhenTheMemberAppliesTheChangeAndAheadOfTheAnswer() throws {
+    @Test func watchEventPrecedesResponseToWrite() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         _ = harness.ask(.create("/a"), on: client)
@@ -92,13 +94,14 @@ import ZooKeeperTestKit
         if case .answer(write, _, .success) = packets[1] {} else { Issue.record("\(packets[1])") }
     }
 
-    @Test func touchesOfAFollowersClientsReachTheLeaderWithItsPings() throws {
+    @Test func followerReportsSessionActivityOnlyInPingResponses() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         let session = try #require(harness.session(of: client))
         harness.pass(60_000, pinging: [client])
         #expect(!harness.isClosed(client))
-        // Without them the session expires, though the client is heard from and its writes are committed.
+        // Without a ping response, the session is not extended, even though the client is active and its write is
+        // committed.
         let leader = MemberID(0)
         func expiry() -> Int64? { harness.model.members[leader]?.leadership?.sessions.entries[session]?.expiresAt }
         let before = try #require(expiry())
@@ -109,7 +112,7 @@ import ZooKeeperTestKit
         #expect(try #require(expiry()) > before)
     }
 
-    @Test func sessionsExpireAtTheEndOfATickNeverEarly() throws {
+    @Test func sessionsExpireOnTickBoundariesAndNeverEarly() throws {
         for start in stride(from: Int64(0), to: 1000, by: 130) {
             let harness = ModelHarness(members: 1)
             harness.pass(start)
@@ -124,19 +127,19 @@ import ZooKeeperTestKit
     }
 
     @Test func timeoutsAreNegotiated() throws {
-        for (wish, agreed) in [(1, 2000), (5000, 5000), (1_000_000, 20_000)] as [(Int64, Int64)] {
+        for (requested, negotiated) in [(1, 2000), (5000, 5000), (1_000_000, 20_000)] as [(Int64, Int64)] {
             let harness = ModelHarness(members: 1)
-            let client = try #require(harness.connect(to: 0, timeout: wish))
+            let client = try #require(harness.connect(to: 0, timeout: requested))
             let session = try #require(harness.session(of: client))
-            #expect(harness.received[client] == [.connected(session: session, timeout: agreed)])
+            #expect(harness.received[client] == [.connected(session: session, timeout: negotiated)])
         }
     }
 
-    @Test func aWriteThroughAMemberThatTheSessionHasLeftIsRefused() throws {
+    @Test func writeThroughPreviousMemberIsRejectedAfterSessionMoves() throws {
         let harness = ModelHarness(members: 3)
         let old = try #require(harness.connect(to: 1))
         let session = try #require(harness.session(of: old))
-        // Under way when the client gives the connection up.
+        // This write is still in flight when the client abandons the connection.
         harness.send(.create("/a"), on: old)
         harness.settle { if case .between = $0 { false } else { true } }
         let held = harness.model.links[.between(MemberID(1), MemberID(0))]
@@ -146,13 +149,13 @@ import ZooKeeperTestKit
         #expect(harness.session(of: new) == session)
         #expect(harness.model.links[.between(MemberID(1), MemberID(0))] == held)
         harness.settle()
-        // A moved session is told by closing the connection.
+        // The server reports a moved session by closing the connection.
         #expect(harness.isClosed(old))
         #expect(harness.ask(.exists("/a"), on: new).code == .noNode)
         #expect(harness.ask(.create("/b"), on: new).isSuccess)
     }
 
-    @Test func aNewLeaderHasEveryCommittedChangeAndStartsTheTimersAnew() throws {
+    @Test func newLeaderKeepsCommittedChangesAndResetsSessionTimers() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         let session = try #require(harness.session(of: client))
@@ -169,17 +172,17 @@ import ZooKeeperTestKit
         #expect(harness.session(of: again) == session)
         #expect(harness.ask(.exists("/e"), on: again).isSuccess)
         #expect(harness.ask(.create("/f"), on: again).isSuccess)
-        // The zxid of a new epoch is larger than any before.
+        // Every zxid in a new epoch is larger than all earlier ones.
         let czxid = harness.model.members[MemberID(1)]?.tree.nodes[NodePath(unchecked: "/f")]?.czxid
         #expect(czxid.map { $0 >> 32 == 2 } == true)
-        // The old leader comes back as a follower.
+        // The old leader rejoins as a follower.
         harness.model.restart(MemberID(0))
         #expect(harness.join(MemberID(0)))
         let third = try #require(harness.connect(to: 0))
         #expect(harness.ask(.exists("/f"), on: third).isSuccess)
     }
 
-    @Test func whatWasLoggedByFewerThanAQuorumMayBeLost() throws {
+    @Test func writeLoggedByMinorityCanBeLost() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 0))
         harness.send(.create("/a"), on: client)
@@ -192,7 +195,7 @@ import ZooKeeperTestKit
         #expect(harness.ask(.exists("/a"), on: other).code == .noNode)
     }
 
-    @Test func whatAQuorumHasLoggedIsCommittedThoughNobodyWasTold() throws {
+    @Test func writeLoggedByQuorumSurvivesWithoutAcknowledgement() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 0))
         harness.send(.create("/a"), on: client)
@@ -206,7 +209,7 @@ import ZooKeeperTestKit
         #expect(harness.ask(.exists("/a"), on: other).isSuccess)
     }
 
-    @Test func aMemberThatIsBehindItsClientTurnsItAway() throws {
+    @Test func memberRejectsClientWithNewerZxid() throws {
         let harness = ModelHarness(members: 1)
         let connection = try #require(harness.open(MemberID(0)))
         harness.model.send(.connect(session: 0, timeout: 4000, lastZxid: .max), on: connection)
@@ -214,7 +217,7 @@ import ZooKeeperTestKit
         #expect(harness.received[connection] == [.closed])
     }
 
-    @Test func equalDecisionsGiveEqualEnsembles() throws {
+    @Test func identicalInputsProduceEqualModels() throws {
         func run() throws -> EnsembleModel {
             let harness = ModelHarness(members: 3)
             for member in 0..<3 {

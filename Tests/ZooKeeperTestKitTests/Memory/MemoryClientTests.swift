@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// What a client sees of an ensemble in memory when all is well, and when a test makes it otherwise.
+/// Tests `MemoryEnsemble` through a client, with and without injected faults.
 @Suite(.light) struct MemoryClientTests {
     @Test func znodesAreCreatedReadChangedAndDeleted() async throws {
         let ensemble = MemoryEnsemble()
@@ -21,7 +21,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theRootOfAClientIsCreated() async throws {
+    @Test func createRootCreatesChroot() async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.servers = "zk1:2181,zk2:2181/prod/shop"
@@ -32,21 +32,21 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A holder's session makes writes of its own, which change nothing.
-    @Test func theNextReplyThatIsDroppedIsThatOfAChange() async throws {
+    /// A lock holder's session sends check-only transactions as heartbeats, and these must not consume the drop.
+    @Test func dropNextReplySkipsCheckOnlyTransactions() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             try await client.create(NodePath("/a"))
             try await ensemble.dropNextReply(of: client)
-            var proof = Transaction()
-            proof.check(try NodePath("/a"))
-            try await client.commit(proof)
+            var heartbeat = Transaction()
+            heartbeat.check(try NodePath("/a"))
+            try await client.commit(heartbeat)
             await expect(.connectionLost) { try await client.set(NodePath("/a"), data: [1]) }
             #expect(try await client.get(NodePath("/a")).data == [1])
         }
     }
 
-    @Test func aRootOfItsOwnHidesTheRest() async throws {
+    @Test func chrootHidesRestOfTree() async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.servers = "memory:2181/app"
@@ -64,7 +64,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func expiryDeletesEphemeralZnodesAndASessionFollows() async throws {
+    @Test func expiryDeletesEphemeralZnodesAndStartsNewSession() async throws {
         let ensemble = MemoryEnsemble()
         let other = try await ensemble.connect()
         try await ensemble.with { client in
@@ -83,7 +83,7 @@ import ZooKeeperTestKit
         await other.close()
     }
 
-    @Test func aSessionSurvivesAShortLossOfTheConnectionAndSeesWhatHappened() async throws {
+    @Test func sessionSurvivesBriefDisconnectAndReceivesMissedEvents() async throws {
         let ensemble = MemoryEnsemble()
         let other = try await ensemble.connect()
         try await ensemble.with { client in
@@ -110,15 +110,15 @@ import ZooKeeperTestKit
         await other.close()
     }
 
-    /// A client whose session finds no server for long looks for one with another session.
-    @Test func whoIsCutOffStaysSoHoweverItTries() async throws {
+    /// A client that cannot reach a server for a long time probes with a second session, which must be blocked too.
+    @Test func disconnectedClientCannotConnectWithProbeSession() async throws {
         let timeout = Duration.seconds(1)
         let ensemble = MemoryEnsemble(tickTime: timeout / 10)
         try await ensemble.with(.quiet("memory:2181", sessionTimeout: timeout)) { client in
             let states = client.states
             try await ensemble.disconnect(client)
             _ = await first(of: states) { $0 == .suspended }
-            // Time has to pass: nothing is to happen meanwhile.
+            // A real sleep is needed to verify that nothing happens during this time.
             try await Task.sleep(for: timeout * 3)
             #expect(client.state == .suspended)
             try await ensemble.reconnect(client)
@@ -126,7 +126,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aLostAnswerIsAnUnknownOutcome() async throws {
+    @Test func droppedReplyReportsUnknownOutcome() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let path = try NodePath("/a")
@@ -138,7 +138,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func containersAndZnodesPastTheirTimeAreRemoved() async throws {
+    @Test func emptyContainersAndExpiredTTLZnodesAreDeleted() async throws {
         let ensemble = MemoryEnsemble(
             tickTime: .milliseconds(20), containerCheckInterval: .milliseconds(50))
         try await ensemble.with { client in
@@ -147,7 +147,7 @@ import ZooKeeperTestKit
             try await client.create(unused, mode: .container)
             let watch = try await client.existsAndWatch(used).watch
             try await client.create(brief, mode: .persistentWithTTL(.milliseconds(1)))
-            // It may be gone already.
+            // The znode may already have been deleted.
             for try await value in client.changes(of: brief) where value == nil { break }
             try await client.create(used.appending("child"))
             try await client.delete(used.appending("child"))
@@ -156,7 +156,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func credentialsAreKeptThroughALostConnection() async throws {
+    @Test func credentialsSurviveReconnect() async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.credentials = [.digest(user: "user", password: "secret")]
@@ -172,12 +172,12 @@ import ZooKeeperTestKit
         try await ensemble.with { client in await expect(.notAuthorized) { try await client.get(path) } }
     }
 
-    /// A refused credential ends the session, and the client goes on with the next one.
-    @Test func changesGoOnAfterARefusedCredential() async throws {
+    /// An authentication failure ends the session, and the client continues with a new one.
+    @Test func changeStreamContinuesAfterAuthenticationFailure() async throws {
         try await MemoryEnsemble().with { client in
             let path = try NodePath("/a")
             var changes = client.changes(of: path).makeAsyncIterator()
-            if case .some(.some) = try await changes.next() { Issue.record("there is none") }
+            if case .some(.some) = try await changes.next() { Issue.record("expected the znode not to exist yet") }
             let states = client.states
             await expect(.authenticationFailed) {
                 try await client.authenticate(Credential(scheme: "nobody's", data: [1]))
@@ -188,7 +188,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aClientOfAnotherEnsembleIsRefused() async throws {
+    @Test func clientOfAnotherEnsembleIsRejected() async throws {
         let (one, other) = (MemoryEnsemble(), MemoryEnsemble())
         try await other.with { bystander in
             let session = bystander.sessionID

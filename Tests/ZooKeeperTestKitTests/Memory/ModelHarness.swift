@@ -1,10 +1,10 @@
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Drives an ensemble model by hand: a test decides what arrives when.
+/// Drives an ensemble model manually, so that a test controls which messages are delivered and when.
 final class ModelHarness {
     var model: EnsembleModel
-    /// What has arrived on each connection, in order.
+    /// The packets received on each connection, in order.
     var received: [ConnectionID: [ServerPacket]] = [:]
     private var lastNumber = 0
 
@@ -16,7 +16,7 @@ final class ModelHarness {
         model = EnsembleModel(configuration)
     }
 
-    /// Lets messages arrive until none is left that `condition` holds for.
+    /// Delivers messages until none remain on the links that satisfy `condition`.
     func settle(where condition: (Link) -> Bool = { _ in true }) {
         while let link = model.deliverable.first(where: condition) {
             guard let packet = model.deliver(link), case .toClient(let connection) = link else { continue }
@@ -24,7 +24,7 @@ final class ModelHarness {
         }
     }
 
-    /// Passes the time in small steps; everything arrives at once, and these clients are heard from.
+    /// Advances time in small steps. After each step, the given clients send a ping and all messages are delivered.
     func pass(_ milliseconds: Int64, pinging clients: [ConnectionID] = []) {
         let end = model.now + milliseconds
         while model.now < end {
@@ -41,7 +41,7 @@ final class ModelHarness {
         return connection
     }
 
-    // Not through `model` in an expectation: its macro takes the model for a constant.
+    // These wrappers exist because the expectation macros treat `model` as immutable.
     func open(_ member: MemberID) -> ConnectionID? { model.open(with: member) }
     func elect(_ member: MemberID) -> Bool { model.elect(member) }
     func join(_ member: MemberID) -> Bool { model.join(member) }
@@ -63,7 +63,7 @@ final class ModelHarness {
         return nil
     }
 
-    /// Sends, lets everything arrive, and gives the answer if there is one.
+    /// Sends a request, delivers all messages and returns the response, if there is one.
     func ask(_ request: ServerRequest, on connection: ConnectionID) -> Result<Reply, Refusal>? {
         let number = send(request, on: connection)
         settle()
@@ -91,5 +91,5 @@ extension ServerRequest {
 
 extension Result<Reply, Refusal>? {
     var isSuccess: Bool { if case .success? = self { true } else { false } }
-    var code: ZooKeeperError.Code? { if case .failure(let refusal)? = self { refusal.code } else { nil } }
+    var code: ZooKeeperError.Code? { if case .failure(let error)? = self { error.code } else { nil } }
 }

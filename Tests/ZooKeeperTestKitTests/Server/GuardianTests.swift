@@ -5,8 +5,8 @@ import Testing
 @testable import ZooKeeperTestKit
 
 @Suite(.light) struct GuardianTests {
-    /// As a server does that is killed while it starts. It names its data by the whole path.
-    @Test func nothingIsLeftOfADirectoryThatIsCreatedAnewMeanwhile() async throws {
+    /// Simulates a server that is killed during startup. It recreates its data directory using the absolute path.
+    @Test func directoryRecreatedDuringCleanUpIsRemoved() async throws {
         let directory = ServerFiles(environment: EnvironmentVariables.current()).directory
         let guardian = try await Guardian.start(directory: directory)
         let program = """

@@ -3,7 +3,7 @@ import Testing
 @testable import ZooKeeperTestKit
 
 @Suite struct JavaCommandTests {
-    @Test func `The command keeps everything in the server's directory and lets the caller's options win`() throws {
+    @Test func `JVM files stay in the server's directory and the caller's options take precedence`() throws {
         let all = FileQueries(exists: { _ in true }, isExecutable: { $0 == "/jre/java" })
         let installation = try ServerInstallation(environment: ["PATH": "/jre"], files: all)
         let files = ServerFiles(environment: ["TMPDIR": "/somewhere//"])

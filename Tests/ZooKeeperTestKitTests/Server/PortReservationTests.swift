@@ -4,19 +4,19 @@ import Testing
 @testable import ZooKeeperTestKit
 
 @Suite struct PortReservationTests {
-    @Test func `The ports lie outside the kernel's range for outgoing connections`() {
+    @Test func `Candidate ports lie outside the ephemeral range`() {
         #expect(PortReservation.candidates(outside: 32_768...60_999) == 10_000...32_767)
         #expect(PortReservation.candidates(outside: 10_500...40_000) == 40_001...65_535)
         #expect(PortReservation.candidates(outside: 1024...65_535) == 10_000...65_535)
         #expect(PortReservation.candidates(outside: 0...65_535) == 10_000...65_535)
     }
 
-    @Test func `A port is reserved once, and free again afterwards`() async throws {
+    @Test func `A port cannot be reserved again until it is released`() async throws {
         var first: PortReservation? = try PortReservation.any()
         let port = try #require(first).port
         #expect(PortReservation(port: port) == nil)
         first = nil
-        // A process that is just being started has a copy of the socket for a moment.
+        // A child process that is being spawned briefly holds a copy of the socket.
         try await within(.seconds(30)) {
             while PortReservation(port: port) == nil {
                 try Task.checkCancellation()
@@ -25,16 +25,16 @@ import Testing
         }
     }
 
-    @Test func `Many reservations differ`() throws {
+    @Test func `Reservations get distinct ports`() throws {
         let reservations = try (0..<100).map { _ in try PortReservation.any() }
         #expect(Set(reservations.map(\.port)).count == 100)
     }
 
-    @Test(arguments: [-1, 0, 65_536, 1_000_000]) func `What is no port is not reserved`(number: Int) {
+    @Test(arguments: [-1, 0, 65_536, 1_000_000]) func `An invalid port number cannot be reserved`(number: Int) {
         #expect(PortReservation(port: number) == nil)
     }
 
-    @Test func `A reserved port refuses connections at once`() async throws {
+    @Test func `A reserved port refuses connections immediately`() async throws {
         let reservation = try PortReservation.any()
         let error = await #expect(throws: TestKitError.self) {
             try await FourLetterWord("ruok").send(toPort: reservation.port, timeout: .seconds(30))
@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test(arguments: ["", "ruo", "ruok\n", "ru k", "r\u{fc}k", "ruokk"])
-    func `Only four letters are a four-letter word`(word: String) {
+    func `A command that is not four ASCII letters is rejected`(word: String) {
         #expect(throws: TestKitError.self) { try FourLetterWord(word) }
     }
 }

@@ -3,7 +3,7 @@ import Testing
 @testable import ZooKeeperTestKit
 
 @Suite struct QuorumPortsTests {
-    @Test func `Each member is told of all, at ports of their own`() throws {
+    @Test func `Each member's settings list all members with distinct ports`() throws {
         var configuration = TestEnsemble.Configuration()
         configuration.initLimit = 7
         configuration.syncLimit = 3
@@ -21,7 +21,7 @@ import Testing
         #expect(PortReservation(port: addresses[2].electionPort) == nil)
     }
 
-    @Test func `A route leads to the others, never to oneself`() throws {
+    @Test func `A route applies to peers but not to the member itself`() throws {
         let ports = try QuorumPorts(members: 3) { from, to, _ in
             QuorumAddress(quorumPort: 1000 + from * 10 + to, electionPort: 2000 + from * 10 + to)
         }
@@ -32,7 +32,7 @@ import Testing
         #expect(ports.address(from: 2, to: 2).quorumPort > 9999)
     }
 
-    @Test func `The settings have the quorum, and additional settings win`() throws {
+    @Test func `Quorum settings are written and additional settings override them`() throws {
         let ports = try QuorumPorts(members: 2) { _, _, direct in direct }
         var configuration = TestServer.Configuration()
         configuration.additionalSettings = ["syncLimit": "99"]
@@ -49,7 +49,7 @@ import Testing
         #expect(!text.contains("syncLimit=10\n"))
     }
 
-    @Test(arguments: [0, -1, 10_001]) func `A limit that the server cannot use is refused`(limit: Int) {
+    @Test(arguments: [0, -1, 10_001]) func `An out-of-range syncLimit is rejected`(limit: Int) {
         var configuration = TestEnsemble.Configuration()
         configuration.syncLimit = limit
         #expect(throws: TestKitError.self) { try configuration.validate(size: 3) }

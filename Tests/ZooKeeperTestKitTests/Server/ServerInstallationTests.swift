@@ -16,13 +16,13 @@ import Testing
         }
     }
 
-    @Test func `Java comes from PATH, in its order`() throws {
+    @Test func `PATH is searched for Java in order`() throws {
         let files = files("/b/java", "/c/java", "/usr/share/java/zookeeper.jar")
         let found = try ServerInstallation(environment: ["PATH": "/a:/b:/c"], files: files)
         #expect(found.java == "/b/java")
     }
 
-    @Test func `JAVA_HOME comes before PATH, and a stale one does no harm`() throws {
+    @Test func `JAVA_HOME takes precedence over PATH unless it is stale`() throws {
         let files = files("/home/bin/java", "/b/java", "/usr/share/java/zookeeper.jar")
         let path = ["PATH": "/b"]
         let good = try ServerInstallation(environment: path.merging(["JAVA_HOME": "/home"]) { $1 }, files: files)
@@ -31,7 +31,7 @@ import Testing
         #expect(stale.java == "/b/java")
     }
 
-    @Test func `ZOOKEEPER_JAVA comes first, and a wrong one is an error`() throws {
+    @Test func `ZOOKEEPER_JAVA takes precedence and an invalid value is an error`() throws {
         let files = files("/mine", "/home/bin/java", "/usr/share/java/zookeeper.jar")
         let home = ["JAVA_HOME": "/home"]
         let good = try ServerInstallation(environment: home.merging(["ZOOKEEPER_JAVA": "/mine"]) { $1 }, files: files)
@@ -46,7 +46,7 @@ import Testing
         #expect(failure(["PATH": "bin:."], files)?.code == .javaMissing)
     }
 
-    @Test func `Without Java the error names the places and the commands`() throws {
+    @Test func `The error for missing Java lists the searched paths and install commands`() throws {
         let error = try #require(failure(["PATH": "/a:/b", "JAVA_HOME": "/home"], files()))
         #expect(error.code == .javaMissing)
         for part in [
@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test func `Without the jars the error names the place and the commands`() throws {
+    @Test func `The error for missing jars lists the searched path and install commands`() throws {
         let error = try #require(failure(["PATH": "/b"], files("/b/java")))
         #expect(error.code == .jarsMissing)
         for part in [
@@ -68,7 +68,7 @@ import Testing
         }
     }
 
-    @Test func `The class path has a logging back end where there is one`() throws {
+    @Test func `The class path includes a logging backend if one is installed`() throws {
         let jars = ["/usr/share/java/zookeeper.jar", "/usr/share/java/slf4j-simple.jar"]
         let bare = try ServerInstallation(environment: ["PATH": "/b"], files: files("/b/java", jars[0]))
         #expect(bare.classPath == jars[0])
@@ -76,7 +76,7 @@ import Testing
         #expect(full.classPath == jars[0] + ":" + jars[1])
     }
 
-    @Test func `ZOOKEEPER_CLASSPATH replaces the jars, and a wrong entry is named`() throws {
+    @Test func `ZOOKEEPER_CLASSPATH replaces the jars and a missing entry is reported`() throws {
         let files = files("/b/java", "/zk/conf", "/zk/lib")
         let environment = ["PATH": "/b", "ZOOKEEPER_CLASSPATH": "/zk/conf:/zk/lib/*"]
         #expect(try ServerInstallation(environment: environment, files: files).classPath == "/zk/conf:/zk/lib/*")
@@ -86,7 +86,7 @@ import Testing
         #expect(error.description.contains("/zk/no.jar"))
     }
 
-    @Test func `Relative wishes are taken from the current directory, as a server has one of its own`() throws {
+    @Test func `Relative paths are resolved against the current directory`() throws {
         var files = files("jre/java", "lib", "/zk/conf")
         files.currentDirectory = { "/here" }
         let environment = ["ZOOKEEPER_JAVA": "jre/java", "ZOOKEEPER_CLASSPATH": "/zk/conf:lib/*"]

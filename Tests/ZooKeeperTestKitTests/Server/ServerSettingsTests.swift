@@ -8,7 +8,7 @@ import Testing
             .split(separator: "\n").map(String.init)
     }
 
-    @Test func `The defaults make a small local server`() {
+    @Test func `The defaults configure a minimal local server`() {
         #expect(
             lines(.init()) == [
                 "4lw.commands.whitelist=*", "admin.enableServer=false", "clientPort=12345",
@@ -18,7 +18,7 @@ import Testing
         )
     }
 
-    @Test func `Every property of the configuration reaches the file`() {
+    @Test func `Configuration properties are written to the file`() {
         var configuration = TestServer.Configuration()
         configuration.tickTime = .seconds(2)
         configuration.extendedTypes = false
@@ -29,7 +29,7 @@ import Testing
         #expect(lines.contains("maxClientCnxns=7"))
     }
 
-    @Test func `Additional settings win, without a second line of the same name`() {
+    @Test func `Additional settings override defaults without duplicating keys`() {
         var configuration = TestServer.Configuration()
         configuration.additionalSettings = ["tickTime": "3000", "server.1": "127.0.0.1:2888:3888"]
         let lines = lines(configuration)
@@ -37,16 +37,16 @@ import Testing
         #expect(lines.contains("server.1=127.0.0.1:2888:3888"))
     }
 
-    @Test func `Java reads back what was meant`() {
+    @Test func `Values are escaped for the Java properties format`() {
         #expect(lines(.init(), dataDirectory: "/a\\b").contains("dataDir=/a\\\\b"))
         #expect(lines(.init(), dataDirectory: "/\u{e9}").contains("dataDir=/\\u00e9"))
         #expect(lines(.init(), dataDirectory: "/\u{1f512}").contains("dataDir=/\\ud83d\\udd12"))
-        // A line break in a value must not become a setting of its own.
+        // A newline in a value must not inject another setting.
         #expect(lines(.init(), dataDirectory: "/a\nclientPort=1").contains("dataDir=/a\\u000aclientPort\\=1"))
     }
 
     @Test(arguments: [Duration.zero, .microseconds(900), .seconds(-1), .seconds(3_000_000)])
-    func `A tick that the server cannot use is refused`(tick: Duration) {
+    func `An out-of-range tick time is rejected`(tick: Duration) {
         var configuration = TestServer.Configuration()
         configuration.tickTime = tick
         #expect(throws: TestKitError.self) { try configuration.validate() }

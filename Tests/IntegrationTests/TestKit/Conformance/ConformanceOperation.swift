@@ -1,8 +1,8 @@
 import ZooKeeper
 
-/// One step of a random run: who does what.
+/// One step of a random run: an action and the client that performs it.
 enum ConformanceStep: Sendable, CustomStringConvertible {
-    /// Requests that one client sends one behind the other, without waiting; each may carry a watch.
+    /// Requests that one client pipelines without waiting for responses. Each may set a watch.
     case requests(client: Int, [ConformanceRequest])
     case closeSession(client: Int)
     case expireSession(client: Int)

@@ -2,16 +2,16 @@ import Synchronization
 import TestSupport
 import ZooKeeper
 
-/// Executes steps at one ensemble, and keeps what each client saw, in order.
+/// Executes steps against one ensemble and records what each client observes, in order.
 actor ConformanceRun {
-    /// What a client saw: an answer or an event.
+    /// A response or watch event that a client observed.
     enum Sight: Sendable {
         case answer(step: Int, RequestResult)
-        /// `watch` is the number of the request that set it.
+        /// `watch` is the sequence number of the request that set the watch.
         case event(watch: Int, WatchEvent)
         case watchEnded(watch: Int, ZooKeeperError.Code)
 
-        /// An event that came just before the session's end, or too late for it, is the same.
+        /// Treats an event that arrived just before the session expired the same as one that was too late to arrive.
         var atTheEnd: Sight {
             if case .event(let watch, _) = self { .watchEnded(watch: watch, .sessionExpired) } else { self }
         }
@@ -20,9 +20,9 @@ actor ConformanceRun {
     private let connect: @Sendable () async throws -> ZooKeeperClient
     private let expire: @Sendable (ZooKeeperClient) async throws -> Void
     private var clients: [ZooKeeperClient] = []
-    /// By client: what two clients see has no common order.
-    private var sights: [Recorder<Sight>] = []
-    /// The sessions that there were, in the order of their making: their numbers differ between ensembles.
+    /// One list per client, because there is no common order between the observations of different clients.
+    private var observations: [Recorder<Sight>] = []
+    /// All session IDs, in creation order. The IDs themselves differ between ensembles.
     private(set) var sessions: [Int64] = []
     private var watches = 0
     private var step = 0
@@ -38,7 +38,7 @@ actor ConformanceRun {
     func start(clients count: Int) async throws {
         for _ in 0..<count {
             clients.append(try await newClient())
-            sights.append(Recorder())
+            observations.append(Recorder())
         }
     }
 
@@ -53,13 +53,13 @@ actor ConformanceRun {
         clients = []
     }
 
-    /// - Returns: what there was to see for each client because of this step.
+    /// Performs a step and returns what each client observed as a result.
     func perform(_ next: ConformanceStep) async throws -> [[Sight]] {
-        for sights in sights { sights.removeAll() }
+        for observations in observations { observations.removeAll() }
         step += 1
         switch next {
         case .requests(let client, let requests):
-            try await perform(requests, clients[client], sights[client])
+            try await perform(requests, clients[client], observations[client])
         case .closeSession(let client):
             await clients[client].close()
             clients[client] = try await newClient()
@@ -68,22 +68,23 @@ actor ConformanceRun {
             try await expire(clients[client])
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }
-            // What its own end does to its ephemeral znodes it may see, or not: its connection is cut at that very moment.
-            let seen = sights[client].all
-            sights[client].removeAll()
-            for sight in seen { sights[client].append(sight.atTheEnd) }
+            // The client may or may not see the deletion of its own ephemeral znodes, because its connection is closed
+            // at the same moment.
+            let seen = observations[client].all
+            observations[client].removeAll()
+            for observation in seen { observations[client].append(observation.atTheEnd) }
             sessions.append(try await session(of: clients[client]).id)
         }
-        // Whatever the step made the other clients see comes ahead of their next answer.
+        // Flush pending events: any event caused by this step reaches a client before its next response.
         for client in clients { _ = try await client.exists(.root) }
-        return sights.map(\.all)
+        return observations.map(\.all)
     }
 
     private func perform(
-        _ requests: [ConformanceRequest], _ client: ZooKeeperClient, _ sights: Recorder<Sight>
+        _ requests: [ConformanceRequest], _ client: ZooKeeperClient, _ observations: Recorder<Sight>
     ) async throws {
         let session = try await session(of: client)
-        let (answers, continuation) = AsyncStream.makeStream(of: Void.self)
+        let (responses, continuation) = AsyncStream.makeStream(of: Void.self)
         for request in requests {
             let step = step
             var watch: WatchID?
@@ -93,20 +94,20 @@ actor ConformanceRun {
                 let path = request.request(nil).path ?? .root
                 watch = try session.reserveWatch(on: path, by: kind) { result in
                     switch result {
-                    case .success(let news):
-                        sights.append(.event(watch: number, WatchEvent(news.kind, path: path)))
-                    case .failure(let failure): sights.append(.watchEnded(watch: number, failure.code))
+                    case .success(let notification):
+                        observations.append(.event(watch: number, WatchEvent(notification.kind, path: path)))
+                    case .failure(let failure): observations.append(.watchEnded(watch: number, failure.code))
                     }
                 }
             }
             session.submit(request.request(watch), deadline: .now + .seconds(20)) { result in
-                sights.append(.answer(step: step, result))
+                observations.append(.answer(step: step, result))
                 continuation.yield()
             }
         }
         if requests.isEmpty { return }
         var count = 0
-        for await _ in answers {
+        for await _ in responses {
             count += 1
             if count == requests.count { break }
         }

@@ -1,7 +1,7 @@
 import ZooKeeper
 import ZooKeeperTestKit
 
-/// Few names, so that the steps of a run meet each other.
+/// The values that random steps choose from. There are few of them, so that the steps of a run interact.
 enum ConformanceNames {
     static let paths = [
         "/", "/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/c/c", "/a/a/a", "/a/b/c", "/b/a/b", "/c/c/c/c",
@@ -15,7 +15,8 @@ enum ConformanceNames {
 
     static let credentials = ["u:1", "v:2"].map { Credential(scheme: "digest", data: Array($0.utf8)) }
 
-    /// None that the client refuses by itself: its answer would come at any place among those of the servers.
+    /// Excludes ACLs that the client rejects locally, because that error would not be ordered relative to the server's
+    /// responses.
     static let lists: [[ACL]] = [
         [.creator], [.readable], [.open, .open], [ACL(.read, scheme: "world", id: "anyone"), .creator],
         [ACL([.create, .delete], scheme: "world", id: "anyone")], [ACL(.all, scheme: "ip", id: "127.0.0.1")],
@@ -43,7 +44,7 @@ extension ConformanceStep {
 }
 
 extension ConformanceRequest {
-    /// The C client tells the answer to a credential on another thread than all others.
+    /// False for authentication, because the C client delivers its response on a different thread from all others.
     var isAnsweredInOrder: Bool {
         if case .authenticate = self { false } else { true }
     }
@@ -86,7 +87,7 @@ extension ConformanceRequest {
         ConformanceNames.paths.randomElement(using: &generator) ?? .root
     }
 
-    /// Below a chroot the C client makes the root's own name of it, which is another znode for each test.
+    /// Avoids `/`. Under a chroot, the C client expands it to the chroot's own path, which differs for each test.
     private static func withoutRoot(_ path: NodePath) -> NodePath {
         path == .root ? NodePath(unchecked: "/a") : path
     }
@@ -120,8 +121,8 @@ extension ConformanceRequest {
 }
 
 extension Transaction.Operation {
-    /// In a transaction, the C client refuses a time to live by itself, and aborts the process on the answer to a container: it reads
-    /// the `Stat` in it as the next result.
+    /// Whether the C client supports the operation in a transaction. It rejects TTL creates locally. It aborts the
+    /// process on the response to a container create, because it parses the `Stat` as the next result.
     fileprivate var isSafe: Bool {
         guard case .create(_, _, let mode, _) = self else { return true }
         switch mode {

@@ -1,11 +1,12 @@
 import ZooKeeper
 
-/// What was seen at two ensembles, made comparable: numbers that each ensemble chooses for itself are replaced by their place.
+/// Compares the observations from two ensembles. Values that each ensemble assigns independently, such as session IDs
+/// and zxids, are compared by their relative order.
 struct ConformanceView {
-    /// The zxids of the other ensemble that were seen in the place of ours.
+    /// Maps each zxid of the real server to the corresponding zxid of the in-memory ensemble.
     private var zxids: [Int64: Int64] = [:]
 
-    /// Why the two differ; `nil` if they do not.
+    /// Returns a description of how the observations differ, or `nil` if they match.
     mutating func difference(
         _ server: [[ConformanceRun.Sight]], sessions: [Int64], _ memory: [[ConformanceRun.Sight]],
         memorySessions: [Int64], inAnyOrder: Bool
@@ -22,7 +23,7 @@ struct ConformanceView {
         for (theirs, ours) in zip(server.joined().flatMap(Self.zxids), memory.joined().flatMap(Self.zxids)) {
             if let known = zxids[theirs], known != ours {
                 return
-                    "zxid \(theirs) of the server is \(known) and \(ours) in memory\nserver: \(server)\nmemory: \(memory)"
+                    "zxid \(theirs) maps to both \(known) and \(ours) in memory\nserver: \(server)\nmemory: \(memory)"
             }
             zxids[theirs] = ours
         }
@@ -33,8 +34,8 @@ struct ConformanceView {
         return nil
     }
 
-    private static func text(_ sight: ConformanceRun.Sight, _ sessions: [Int64]) -> String {
-        switch sight {
+    private static func text(_ observation: ConformanceRun.Sight, _ sessions: [Int64]) -> String {
+        switch observation {
         case .event(let watch, let event): return "watch \(watch): \(event.kind) \(event.path)"
         case .watchEnded(let watch, let code): return "watch \(watch) ended: \(code)"
         case .answer(_, .failure(let failure)):
@@ -64,8 +65,8 @@ struct ConformanceView {
             "v\(stat.version) c\(stat.cversion) a\(stat.aversion) length \(stat.dataLength) children \(stat.numChildren) \(owner)"
     }
 
-    private static func zxids(_ sight: ConformanceRun.Sight) -> [Int64] {
-        guard case .answer(_, .success(let reply)) = sight else { return [] }
+    private static func zxids(_ observation: ConformanceRun.Sight) -> [Int64] {
+        guard case .answer(_, .success(let reply)) = observation else { return [] }
         let stats: [Stat] =
             switch reply {
             case .done: []
