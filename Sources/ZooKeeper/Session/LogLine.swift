@@ -11,8 +11,8 @@ struct LogLine {
         ("ZOO_ERROR@", .warning), ("ZOO_WARN@", .warning), ("ZOO_INFO@", .debug), ("ZOO_DEBUG@", .trace),
     ]
 
-    /// Errors and warnings that the C client writes in normal operation, such as during a reconnect. The client reports
-    /// the ones that matter in its own words.
+    /// Errors and warnings that the C client logs during normal operation, such as while reconnecting. This library
+    /// logs its own messages for the ones that matter.
     private static let routine = [
         "zk retcode=", "Delaying connection", "Exceeded deadline", "waiting for server's reply",
         "Authentication scheme", "Can't make a pipe",
@@ -40,8 +40,8 @@ struct LogLine {
     }
 }
 
-/// A limit for log lines: it admits a burst, and then one every ten seconds. While a server is down, the C client logs
-/// several lines for each attempt to connect, many times a second.
+/// Rate-limits log lines by allowing an initial burst and then one line every ten seconds. While a server is down, the
+/// C client logs several lines per connection attempt, many times a second.
 struct LogThrottle {
     static let burst = 20
     static let pause = Duration.seconds(10)
@@ -68,11 +68,11 @@ struct LogThrottle {
     }
 }
 
-/// The destination of the C client's log lines for one client, through all its sessions.
+/// Receives the C client's log lines for one client, across all of that client's sessions.
 final class LogOutlet: Sendable {
     let logger: Logger
     private let throttle = Locked(LogThrottle())
-    /// The latest temporary rejection by a server, and when one was last logged.
+    /// The most recent temporary rejection by a server, and the time at which such a rejection was last logged.
     private let busy = Locked<(code: ZooKeeperError.Code, seen: Uptime, logged: Uptime)?>(nil)
 
     init(_ logger: Logger) {

@@ -1,4 +1,4 @@
-/// A request to the servers, checked and ready to be handed to a transport.
+/// A ZooKeeper request that has been validated and can be passed to a transport.
 package enum Request: Sendable {
     case create(NodePath, data: [UInt8], mode: CreateMode, acl: [ACL])
     case delete(NodePath, version: Int32?)
@@ -38,7 +38,7 @@ package enum Request: Sendable {
     }
 }
 
-/// The answer of a server to a request that succeeded.
+/// A server's response to a successful request.
 package enum Reply: Hashable, Sendable {
     case done
     case created(NodePath, Stat)
@@ -49,11 +49,11 @@ package enum Reply: Hashable, Sendable {
     case committed([Transaction.Result])
 }
 
-/// The reason why a request failed: the error that the server answered with, or why there is no answer.
+/// The reason a request failed: either an error from the server or the reason no response arrived.
 package struct RequestFailure: Error, Hashable, Sendable {
     package var code: ZooKeeperError.Code
     package var outcomeIsUnknown: Bool
-    /// Whether the session ended before the request was sent, so that the request can be made in the next session.
+    /// Whether the session ended before the request was sent, in which case it can be retried in the next session.
     package var wasNeverSent: Bool
     package var failedOperation: Int?
     package var detail: String
@@ -79,12 +79,12 @@ package struct RequestFailure: Error, Hashable, Sendable {
             outcomeIsUnknown: outcomeIsUnknown, failedOperation: failedOperation)
     }
 
-    /// Returns the failure with the missing right named in its detail. A server only reports that some right is
-    /// missing.
-    package func lacking(_ right: String, on path: NodePath?) -> RequestFailure {
+    /// Returns a copy of a `notAuthorized` failure whose detail specifies the missing permission, which servers do not
+    /// report. Any other failure, or one that already has a detail, is returned unchanged.
+    package func lacking(_ permission: String, on path: NodePath?) -> RequestFailure {
         guard code == .notAuthorized, detail.isEmpty else { return self }
         var failure = self
-        failure.detail = "the right '\(right)' is missing" + (path.map { " on \($0)" } ?? "")
+        failure.detail = "the permission '\(permission)' is missing" + (path.map { " on \($0)" } ?? "")
         failure.detail += "; \(ZooKeeperError.Code.permissionRemedy)"
         return failure
     }

@@ -1,8 +1,8 @@
-/// The requests of one session that wait for an answer.
+/// A session's pending requests.
 ///
-/// A slot is reserved before the request is made, so that an early cancellation is not lost. The slot is emptied by
-/// whichever comes first: the answer, the deadline, a cancellation or the end of the session. So each completion runs
-/// exactly once.
+/// A slot is reserved before the request is submitted, so that an early cancellation is not lost. The response, the
+/// deadline, a cancellation or the end of the session clears the slot, whichever comes first. Each completion therefore
+/// runs exactly once.
 struct RequestTable {
     enum Completion {
         case continuation(UnsafeContinuation<RequestResult, Never>)
@@ -16,12 +16,12 @@ struct RequestTable {
         }
     }
 
-    /// The properties of a request. They are kept apart from the completion, so that copying them costs nothing.
+    /// A request's metadata. It is stored separately from the completion so that it is cheap to copy.
     struct Details {
         var start = Uptime.now
         var deadline: Uptime
         var isWrite: Bool
-        /// Whether the request was handed to the transport, so that a server may have it.
+        /// Whether the request was passed to the transport, in which case a server may have received it.
         var isSent: Bool
         var watch: WatchID?
     }
@@ -35,7 +35,7 @@ struct RequestTable {
         case reserved
         case cancelled
         case waiting(Entry)
-        /// Nobody waits for the answer, but it will tell whether the watch is set.
+        /// The caller has stopped waiting, but the response is still needed to determine whether the watch was set.
         case abandoned(Details)
     }
 
@@ -47,7 +47,8 @@ struct RequestTable {
         RequestID(key: slots.insert(.reserved))
     }
 
-    /// Returns whether the request may be made. If it was cancelled already, its slot is removed.
+    /// Stores the request in its reserved slot and returns `true`. If the request was already cancelled, frees the slot
+    /// and returns `false`.
     mutating func record(_ id: RequestID, _ entry: Entry) -> Bool {
         guard case .reserved = slots[id.key] else {
             _ = slots.remove(id.key)
@@ -57,12 +58,12 @@ struct RequestTable {
         return true
     }
 
-    /// Adds a request that nobody can cancel.
+    /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
         RequestID(key: slots.insert(.waiting(entry)))
     }
 
-    /// Marks the request as sent. Returns whether anybody still waits for the answer.
+    /// Marks the request as sent, and returns whether its caller is still waiting for the response.
     mutating func markSent(_ id: RequestID) -> Bool {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = true
@@ -70,8 +71,8 @@ struct RequestTable {
         return true
     }
 
-    /// Marks the request as not sent, because the transport did not take it after all. Returns whether anybody still
-    /// waits for the answer.
+    /// Marks the request as unsent because the transport did not accept it, and returns whether its caller is still
+    /// waiting for the response.
     mutating func unmarkSent(_ id: RequestID) -> Bool {
         guard case .waiting(var entry) = slots[id.key] else { return false }
         entry.details.isSent = false
@@ -79,7 +80,7 @@ struct RequestTable {
         return true
     }
 
-    /// Removes a request that nobody waits for and that will get no answer. Returns the watch that it was to set.
+    /// Removes an abandoned request that will never receive a response, and returns the watch that it would have set.
     mutating func removeAbandoned(_ id: RequestID) -> WatchID? {
         guard case .abandoned(let details) = slots[id.key] else { return nil }
         _ = slots.remove(id.key)
@@ -90,11 +91,12 @@ struct RequestTable {
         if case .waiting = slots[id.key] { true } else { false }
     }
 
-    /// Removes a request that was answered.
+    /// Removes a request whose response has arrived.
     ///
-    /// - Parameter completion: set if anybody still waits for the answer. It is no part of the result, since Swift
-    ///   copies a continuation by a table of functions, and this is called for every answer.
-    /// - Returns: the details of the request.
+    /// - Parameter completion: Receives the completion if the caller is still waiting. It is not part of the return
+    ///   value because Swift copies a continuation through its value witness table, and this method runs for every
+    ///   response.
+    /// - Returns: The request's details.
     mutating func remove(_ id: RequestID, completion: inout Completion?) -> Details? {
         switch slots.remove(id.key) {
         case .waiting(let entry):
@@ -108,7 +110,7 @@ struct RequestTable {
     mutating func cancel(_ id: RequestID) -> Entry? {
         switch slots[id.key] {
         case .waiting(let entry):
-            giveUp(id.key, entry)
+            abandon(id.key, entry)
             return entry
         case .reserved:
             slots[id.key] = .cancelled
@@ -123,12 +125,12 @@ struct RequestTable {
         slots.forEach { key, slot in
             if case .waiting(let entry) = slot, entry.details.deadline <= now { overdue.append((key, entry)) }
         }
-        for (key, entry) in overdue { giveUp(key, entry) }
+        for (key, entry) in overdue { abandon(key, entry) }
         return overdue.map(\.1)
     }
 
-    /// Stops waiting for the answer, but keeps the slot if a watch depends on it.
-    private mutating func giveUp(_ key: UInt64, _ entry: Entry) {
+    /// Stops waiting for the response, but keeps the slot if a watch depends on that response.
+    private mutating func abandon(_ key: UInt64, _ entry: Entry) {
         if entry.details.isSent, entry.details.watch != nil {
             slots[key] = .abandoned(entry.details)
         } else {
@@ -156,10 +158,10 @@ extension RequestTable.Slot {
     }
 }
 
-/// The ID of one request of one session.
+/// Identifies a request within a session.
 package struct RequestID: Hashable, Sendable {
     let key: UInt64
 
-    /// An ID that no request has. An answer to it is ignored.
+    /// An ID that is never assigned to a request. Responses with this ID are ignored.
     static let nobody = RequestID(key: 1 << SlotArray<Void>.keyBits - 1)
 }

@@ -1,13 +1,13 @@
 extension Session {
-    /// Creates `path` and any missing parents, as containers. An existing znode is left as it is.
+    /// Creates `path` and any missing parents as container znodes. Existing znodes are left unchanged.
     ///
-    /// Other clients may need paths below the parents. So `acl` applies only to `path` and to the parents that belong
-    /// to the same recipe, from `first` down. The other parents are open to everybody.
+    /// Other clients may need to create paths under the same parents. `acl` therefore applies only to `path` and to the
+    /// parents that belong to the same recipe, from `first` downwards. All other parents are created with an open ACL.
     ///
-    /// Fails with `invalidACL`, before anything is created, if `acl` lets nobody read the znode and create children. A
-    /// queue needs both rights.
+    /// A queue needs the `read` and `create` permissions. If `acl` does not grant both, this method fails with
+    /// `invalidACL` before creating anything.
     ///
-    /// - Parameter first: the topmost znode that `acl` applies to; `nil` for `path` itself.
+    /// - Parameter first: The topmost znode that `acl` applies to, or `nil` to apply it only to `path`.
     package func ensureExists(
         _ path: NodePath,
         data: [UInt8],
@@ -48,34 +48,34 @@ extension Session {
 }
 
 extension [ACL] {
-    /// The failure if these access rights let nobody enter a queue; otherwise `nil`.
+    /// The failure to report if this ACL would prevent every client from joining a queue, or `nil` otherwise.
     package var lockout: RequestFailure? {
-        let lacking = ACL.Permissions([.read, .create]).subtracting(granted)
-        guard !lacking.isEmpty else { return nil }
+        let missing = ACL.Permissions([.read, .create]).subtracting(granted)
+        guard !missing.isEmpty else { return nil }
         return RequestFailure(
             .invalidACL,
-            detail: "nobody could enter a path that is created with these access rights, which grant nobody "
-                + "\(lacking.names): add an entry such as ACL.creator")
+            detail: "no client could join a queue with this ACL, because it does not grant \(missing.names); "
+                + "add an entry such as ACL.creator")
     }
 }
 
 extension RequestFailure {
-    /// The failure if the root of the client cannot be created, because the znodes above it are missing, too, and out
-    /// of the client's reach.
+    /// The failure to report when the chroot cannot be created because its parent znodes, which the client cannot
+    /// access, are also missing.
     static let rootIsGone = RequestFailure(
         .chrootMissing,
-        detail: "the root of this client was deleted, together with what is above it: create it again with "
+        detail: "this client's chroot and its parent znodes were deleted; recreate them with "
             + "`ZooKeeperClient.createRoot(_:)` or `zklock create-root`")
 }
 
 extension CreateMode {
-    /// Returns the mode in which to create `path`. The root of a client is always persistent, because all clients with
-    /// that root need it. A container would be deleted after the last of its locks.
+    /// Returns the mode in which to create `path`. The chroot is always persistent, because every client that uses it
+    /// needs it to exist. A container would be deleted once its last lock was removed.
     func atRoot(_ path: NodePath) -> CreateMode {
         path == .root ? .persistent : self
     }
 
-    /// The mode for missing parents of a znode of this mode: one that may have children.
+    /// The mode in which to create the missing parents of a znode with this mode. It always allows children.
     var ofParents: CreateMode {
         switch self {
         case .ephemeral, .ephemeralSequential: .container

@@ -2,21 +2,22 @@ import Locking
 import Logging
 
 extension Session {
-    /// A change of the connection, as the transport reports it.
+    /// A change in the connection state, as reported by the transport.
     package enum LinkChange: Hashable, Sendable {
         case connected(sessionID: Int64, timeout: Duration, server: String?)
         case disconnected
         case expired
         case authenticationFailed
-        /// The client never asks for read-only servers, so this peer is not a ZooKeeper server.
+        /// The peer claims to be read-only. The client never requests a read-only connection, so the peer cannot be a
+        /// ZooKeeper server.
         case readOnly
         case other(Int32)
     }
 
     /// The longest negotiated session timeout that the client accepts.
-    private static let longestTimeout = Duration.seconds(3600)
+    private static let maximumTimeout = Duration.seconds(3600)
 
-    /// Receives a change of the connection from the transport, in order with answers and watch events.
+    /// Handles a connection event from the transport, in order with responses and watch events.
     package func linkChanged(_ change: LinkChange) {
         if case .ended = link {
             if change != .disconnected { lateNews.open() }
@@ -25,11 +26,11 @@ extension Session {
         switch change {
         case .connected(let id, let timeout, let server):
             guard timeout > .zero else { return end(.notZooKeeper) }
-            guard timeout <= Self.longestTimeout else { return rejectTimeout(timeout) }
+            guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
             core.withLock { $0.handshakes += 1 }
             if let epoch = openLink(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
         case .disconnected:
-            let isNews = core.withLock { core in
+            let wasConnected = core.withLock { core in
                 guard core.link == .connected else { return false }
                 core.link = .suspended
                 core.server = nil
@@ -39,7 +40,7 @@ extension Session {
                 armUpkeep(&core)
                 return true
             }
-            if isNews { notify(.suspended) }
+            if wasConnected { notify(.suspended) }
         case .expired: end(.sessionExpired)
         case .authenticationFailed: end(.authenticationFailed)
         case .readOnly: end(.notZooKeeper)

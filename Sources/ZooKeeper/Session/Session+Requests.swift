@@ -1,61 +1,62 @@
 import Locking
 
 extension Session {
-    /// Sends `request`. `handler` runs exactly once, on the event loop's thread or on the timer thread, or on this
-    /// thread if the request cannot be made.
+    /// Validates `request` and sends it.
     ///
-    /// The request is checked before it reaches the C client.
+    /// `handler` runs exactly once, on the event loop's thread or the timer thread. If the request cannot be submitted,
+    /// it runs on the calling thread.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         let deadline = Uptime(deadline)
-        if let flaw = request.flaw(prefixLength: prefixLength) {
-            disappoint(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
-            return handler(.failure(RequestFailure(flaw.code, detail: flaw.detail)))
+        if let error = request.flaw(prefixLength: prefixLength) {
+            failSharedWatches(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
+            return handler(.failure(RequestFailure(error.code, detail: error.detail)))
         }
-        let entered = core.withLock { core -> Entered in
-            if case .ended(let code) = core.link { return .refused(RequestFailure(code, wasNeverSent: true)) }
+        let admission = core.withLock { core -> Admission in
+            if case .ended(let code) = core.link { return .rejected(RequestFailure(code, wasNeverSent: true)) }
             let isSent = core.link == .connected
             let id = core.requests.insert(
                 RequestTable.Entry(
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: isSent)))
-            return self.entered(request, id, deadline, isSent, &core)
+            return self.admit(request, id, deadline, isSent, &core)
         }
-        switch entered {
-        case .sent(let id, let epoch): hand(request, id, epoch: epoch)
+        switch admission {
+        case .sent(let id, let epoch): send(request, id, epoch: epoch)
         case .parked: break
-        case .refused(let failure, _): handler(.failure(failure))
+        case .rejected(let failure, _): handler(.failure(failure))
         }
     }
 
-    /// Runs `body`, and then sends all of its requests together. Use this for requests that follow from one event.
+    /// Runs `body`, then sends the requests that it submitted as one batch. Use this when one event triggers several
+    /// requests.
     package func gather(_ body: () -> Void) {
         Outbox.open(body)
     }
 
-    private enum Entered {
-        /// The request goes out on the connection with the number `epoch`.
+    private enum Admission {
+        /// The request is sent on the connection numbered `epoch`.
         case sent(RequestID, epoch: UInt64)
         case parked
-        /// The `followers` relied on the watch that the request was to set.
-        case refused(RequestFailure, followers: [WatchTable.Answer] = [])
+        /// The request was rejected. `followers` are the subscribers that relied on it to set a shared watch.
+        case rejected(RequestFailure, followers: [WatchTable.Answer] = [])
     }
 
-    private func entered(
+    private func admit(
         _ request: Request, _ id: RequestID, _ deadline: Uptime, _ isSent: Bool, _ core: inout Core
-    ) -> Entered {
+    ) -> Admission {
         armSweep(deadline, &core)
         if isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request))
         return .parked
     }
 
-    /// Sends `request`, which the caller has checked, and waits for the answer.
+    /// Sends `request`, which the caller must already have validated, and waits for the response.
     ///
-    /// A cancelled caller gets ``ZooKeeperError/Code/cancelled`` at once. If the request was sent, it may be executed
-    /// all the same.
+    /// If the calling task is cancelled, this method immediately returns ``ZooKeeperError/Code/cancelled``. A request
+    /// that was already sent may still be executed.
     package func perform(_ request: Request, deadline: ContinuousClock.Instant) async -> RequestResult {
         let id = core.withLock { $0.requests.reserve() }
         return await withTaskCancellationHandler {
@@ -73,56 +74,59 @@ extension Session {
         _ deadline: Uptime,
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
-        let entered = core.withLock { core -> Entered in
+        let admission = core.withLock { core -> Admission in
             let isSent = core.link == .connected
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
             guard core.requests.record(id, entry) else {
-                return .refused(
+                return .rejected(
                     RequestFailure(.cancelled), followers: request.watch.map { core.watches.withdraw($0) } ?? [])
             }
             if case .ended(let code) = core.link {
                 _ = core.requests.cancel(id)
-                return .refused(RequestFailure(code, wasNeverSent: true))
+                return .rejected(RequestFailure(code, wasNeverSent: true))
             }
-            return self.entered(request, id, deadline, isSent, &core)
+            return self.admit(request, id, deadline, isSent, &core)
         }
-        switch entered {
-        case .sent(let id, let epoch): hand(request, id, epoch: epoch)
+        switch admission {
+        case .sent(let id, let epoch): send(request, id, epoch: epoch)
         case .parked: break
-        case .refused(let failure, let followers):
+        case .rejected(let failure, let followers):
             continuation.resume(returning: .failure(failure))
-            disappoint(followers)
+            failSharedWatches(followers)
         }
     }
 
     private func cancel(_ id: RequestID) {
         let (entry, followers) = core.withLock { core in
             let entry = core.requests.cancel(id)
-            return (entry, entry.map { lostInterest($0.details, &core) } ?? [])
+            return (entry, entry.map { cancelWatch($0.details, &core) } ?? [])
         }
-        disappoint(followers)
+        failSharedWatches(followers)
         guard let entry else { return }
         let mayBeExecuted = entry.details.isWrite && entry.details.isSent
         entry.completion(.failure(RequestFailure(.cancelled, outcomeIsUnknown: mayBeExecuted)))
     }
 
-    /// - Returns: the handlers of those that relied on the watch of the request, if the request was not sent.
-    private func lostInterest(_ details: RequestTable.Details, _ core: inout Core) -> [WatchTable.Answer] {
+    /// Unsubscribes from the watch of a request that was cancelled or has timed out.
+    ///
+    /// - Returns: If the request was never sent, the handlers of the other subscribers that relied on it to set the
+    ///   watch.
+    private func cancelWatch(_ details: RequestTable.Details, _ core: inout Core) -> [WatchTable.Answer] {
         guard let watch = details.watch else { return [] }
         guard details.isSent else { return core.watches.withdraw(watch) }
         core.watches.forget(watch)
         return []
     }
 
-    private func disappoint(_ followers: [WatchTable.Answer]) {
-        for answer in followers { answer(.failure(RequestFailure(.requestTimedOut, wasNeverSent: true))) }
+    private func failSharedWatches(_ followers: [WatchTable.Answer]) {
+        for handler in followers { handler(.failure(RequestFailure(.requestTimedOut, wasNeverSent: true))) }
     }
 
-    /// Hands the requests that waited for the connection to the transport, in order. Requests that are submitted in the
-    /// meantime wait behind them. After that, the link counts as connected.
+    /// Sends the parked requests in order, then marks the session as connected. Requests that are submitted in the
+    /// meantime are queued behind the parked ones.
     ///
-    /// - Returns: the number of the connection, or `nil` if the session has ended.
+    /// - Returns: The connection's number, or `nil` if the session has ended or the connection was lost again.
     func openLink(id: Int64, timeout: Duration, server: String?) -> UInt64? {
         while true {
             let (parked, epoch) = core.withLock { core -> ([(id: RequestID, request: Request)], UInt64?) in
@@ -137,74 +141,77 @@ extension Session {
                 core.epoch += 1
                 core.lease.connected(timeout: timeout)
                 core.watches.connectionChanged()
-                // The handshake extends the lease once there is a first proof, which is requested at once if there are
-                // nodes to prove.
+                // The handshake extends the lease only once a quorum write has succeeded. If any znodes are being
+                // monitored, a heartbeat is sent immediately for that purpose.
                 core.lease.lastQuestion = .now
                 core.lease.lastProof = nil
                 armUpkeep(&core)
                 return ([], core.epoch)
             }
             if parked.isEmpty { return epoch }
-            for (index, (id, request)) in parked.enumerated() where !hand(request, id, epoch: nil) {
-                // The session has ended or the connection is lost again. The event that says which will arrive on this
-                // very thread. These requests, which may be credentials, stay ahead of those that have come since.
+            for (index, (id, request)) in parked.enumerated() where !send(request, id, epoch: nil) {
+                // The session has ended or the connection was lost again; the corresponding event will arrive on this
+                // same thread. Keep these requests, which may include credentials, ahead of any submitted since.
                 let followers = core.withLock { core in
                     let later = core.parked
                     core.parked = []
                     defer { core.parked += later }
-                    return parked[index...].flatMap { takeBack($0.request, $0.id, &core) }
+                    return parked[index...].flatMap { requeue($0.request, $0.id, &core) }
                 }
-                disappoint(followers)
+                failSharedWatches(followers)
                 return nil
             }
         }
     }
 
-    /// Hands a request to the transport. Returns whether the transport can be used. A request that it does not take,
-    /// because the session has ended or the connection is lost, waits until that is reported.
+    /// Passes a request to the transport and returns whether the transport is still usable. If the transport rejects
+    /// the request because the session has ended or the connection is lost, the request stays pending until the
+    /// transport reports that event.
     ///
-    /// - Parameter epoch: the number of the connection that the request is meant for, or `nil` if that one is still
-    ///   being opened. The caller then has to park a request that is not taken.
+    /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if that connection is
+    ///   still being opened. In that case, the caller must park a rejected request itself.
     @discardableResult
-    private func hand(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
+    private func send(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
         var epoch = epoch
-        while let refusal = carrier.submit(request, id) {
-            let isLost = refusal.code == .connectionLost && !refusal.mayBeExecuted
-            guard isLost || refusal.code == .sessionExpired || refusal.code == .closed else {
-                complete(id, .failure(refusal))
+        while let error = carrier.submit(request, id) {
+            let isLost = error.code == .connectionLost && !error.mayBeExecuted
+            guard isLost || error.code == .sessionExpired || error.code == .closed else {
+                complete(id, .failure(error))
                 return true
             }
-            let (isOver, nextEpoch, followers) = core.withLock { core -> (Bool, UInt64?, [WatchTable.Answer]) in
+            let (hasEnded, nextEpoch, followers) = core.withLock { core -> (Bool, UInt64?, [WatchTable.Answer]) in
                 if case .ended = core.link { return (true, nil, []) }
                 guard let epoch else { return (false, nil, []) }
-                // The next connection may be open already, and would not ask for what is parked from here on.
+                // If the next connection is already open, it has flushed the parked requests and would never send this
+                // one, so retry on that connection instead of parking.
                 if core.link == .connected, core.epoch != epoch { return (false, core.epoch, []) }
-                return (false, nil, takeBack(request, id, &core))
+                return (false, nil, requeue(request, id, &core))
             }
-            disappoint(followers)
-            if isOver { complete(id, .failure(refusal)) }
+            failSharedWatches(followers)
+            if hasEnded { complete(id, .failure(error)) }
             guard let nextEpoch else { return false }
             epoch = nextEpoch
         }
         return true
     }
 
-    /// Parks a request that counted as sent, but that the transport has not taken.
+    /// Parks a request that was marked as sent but that the transport did not accept.
     ///
-    /// - Returns: the handlers of those that relied on its watch, if its caller has given up in the meantime.
-    private func takeBack(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.Answer] {
+    /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
+    ///   that relied on the request to set its watch.
+    private func requeue(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.Answer] {
         if let watch = core.requests.removeAbandoned(id) { return core.watches.withdraw(watch) }
         if core.requests.unmarkSent(id) { core.parked.append((id, request)) }
         return []
     }
 
-    /// Receives the answer to a request from the transport.
+    /// Handles a response from the transport.
     package func complete(_ id: RequestID, _ result: Result<Reply, Refusal>) {
-        let failure: ZooKeeperError.Code? = if case .failure(let refusal) = result { refusal.code } else { nil }
+        let failure: ZooKeeperError.Code? = if case .failure(let error) = result { error.code } else { nil }
         let now = Uptime.now
         var completion: RequestTable.Completion?
         var followers: [WatchTable.Answer] = []
-        let answered = core.withLock { core -> RequestTable.Details? in
+        let completed = core.withLock { core -> RequestTable.Details? in
             guard let details = core.requests.remove(id, completion: &completion) else { return nil }
             if let watch = details.watch { followers = core.watches.settle(watch, failure: failure) }
             if completion != nil, failure.map(\.isAnswer) ?? true {
@@ -212,19 +219,19 @@ extension Session {
             }
             return details
         }
-        guard let details = answered else { return }
+        guard let details = completed else { return }
         metrics?.answered(isWrite: details.isWrite, after: now - details.start)
         switch result {
         case .success(let reply): completion?(.success(reply))
-        case .failure(let refusal): rejected(refusal, details, completion)
+        case .failure(let error): rejected(error, details, completion)
         }
-        for answer in followers { answer(result.map { _ in }.mapError { RequestFailure($0.code) }) }
+        for handler in followers { handler(result.map { _ in }.mapError { RequestFailure($0.code) }) }
     }
 
     // MARK: Deadlines
 
-    /// Sets the timer for the next deadline. Requests rarely reach their deadlines, and later requests nearly always
-    /// have later ones. So one timer for the session, set when none is running, is enough.
+    /// Schedules the timeout timer for `deadline`, unless it is already due by then. One timer per session is enough,
+    /// because requests rarely time out and later requests almost always have later deadlines.
     func armSweep(_ deadline: Uptime, _ core: inout Core) {
         if let sweep = core.sweep {
             guard deadline < sweep.due else { return }
@@ -239,18 +246,18 @@ extension Session {
             let start = Uptime.now
             core.sweep = nil
             let overdue = core.requests.removeOverdue(at: start)
-            let followers = overdue.flatMap { lostInterest($0.details, &core) }
+            let followers = overdue.flatMap { cancelWatch($0.details, &core) }
             core.parked.removeAll { !core.requests.contains($0.id) }
-            // A sweep looks at all requests. When thousands become overdue one after the other, a sweep for each would
-            // keep the session from everything else.
+            // A sweep scans every request. If thousands of requests time out in quick succession, sweeping once for
+            // each would starve the session's other work, so pause between sweeps.
             let pause = min((.now - start) * 9, .milliseconds(100))
             if let next = core.requests.earliestDeadline { armSweep(max(next, .now + pause), &core) }
             return (overdue, followers)
         }
-        disappoint(followers)
+        failSharedWatches(followers)
         guard !overdue.isEmpty else { return }
-        let refusal = Refusal(code: .requestTimedOut, mayBeExecuted: true, detail: timeoutDetail)
-        for entry in overdue { entry.completion(.failure(entry.details.failure(refusal))) }
+        let error = Refusal(code: .requestTimedOut, mayBeExecuted: true, detail: timeoutDetail)
+        for entry in overdue { entry.completion(.failure(entry.details.failure(error))) }
     }
 }
 
@@ -259,16 +266,16 @@ extension RequestTable.Details {
         self.init(deadline: deadline, isWrite: request.isWrite, isSent: isSent, watch: request.watch)
     }
 
-    /// Returns the failure that the caller of the request gets for the refusal.
-    func failure(_ refusal: Refusal) -> RequestFailure {
+    /// Converts a transport error to the failure that the request's caller receives.
+    func failure(_ error: Refusal) -> RequestFailure {
         RequestFailure(
-            refusal.code, outcomeIsUnknown: isWrite && isSent && refusal.mayBeExecuted, wasNeverSent: !isSent,
-            failedOperation: refusal.failedOperation, detail: refusal.detail)
+            error.code, outcomeIsUnknown: isWrite && isSent && error.mayBeExecuted, wasNeverSent: !isSent,
+            failedOperation: error.failedOperation, detail: error.detail)
     }
 }
 
 extension Request {
-    /// Whether the request is a read, which can be repeated without harm.
+    /// Whether the request is a read, and is therefore safe to retry.
     var mayRepeat: Bool {
         switch self {
         case .get, .exists, .children, .getACL, .sync: true

@@ -4,7 +4,7 @@ import Locking
 package enum ShutdownStage: Comparable, Sendable {
     /// Waiters leave their queues, and holders may finish their work.
     case draining
-    /// Holders have to stop. The session stays open only until they have.
+    /// Holders must stop. The session stays open only until they have stopped.
     case closing
 }
 
@@ -12,27 +12,29 @@ package enum ShutdownStage: Comparable, Sendable {
 extension Session {
     struct Shutdown: Sendable {
         var stage: ShutdownStage
-        /// Resolves when nothing in the session is worth waiting for.
+        /// Resolves when the shutdown has nothing left to wait for in this session.
         let isOver = Promise<Void>()
-        /// Whether nothing was held at the previous check.
+        /// Whether the session held no grants at the previous check.
         var heldNothing = false
     }
 
     /// How long a shutdown waits for contenders that hold nothing and only have to delete their znodes.
     private static let cleanupTimeout = Duration.seconds(1)
 
-    /// Whether a shutdown has reached this session. Tests wait for it; recipes ask the client instead.
+    /// Whether a shutdown has reached this session. Only tests use this; recipes query the client instead.
     var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
 
     /// Notifies all observers of a new stage of the shutdown.
     ///
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or
-    ///   when nothing has been held for a second. In the last case only znodes remain to be deleted, which requires a
-    ///   connection that may not exist. A cleanup announced by ``cleanUpBegins()`` is awaited while writes succeed.
+    ///   when the session has held no grants for one second. In the last case, the only remaining work is to delete
+    ///   znodes, which requires a connection that may not exist. The shutdown also waits for a cleanup registered with
+    ///   ``beginCleanup()``, for as long as writes keep succeeding.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
-        let (isOver, isNewStage, isNewWait) = core.withLock { core in
+        let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.isOver, false, false) }
-            // A waiter may have been granted its lock since the previous stage ended, so that result does not count.
+            // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
+            // promise.
             let pending = core.shutdown?.isOver.current == nil ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
             shutdown.stage = stage
@@ -40,23 +42,23 @@ extension Session {
             return (shutdown.isOver, true, pending == nil)
         }
         if case .ended = link {
-            isOver.resolve(())
-            return isOver
+            finished.resolve(())
+            return finished
         }
         if isNewStage { notify(.shuttingDown(stage)) }
-        guard isNewWait else { return isOver }
-        if core.withLock({ $0.delaying == 0 }) { isOver.resolve(()) } else { checkForHolders() }
-        return isOver
+        guard isNewWait else { return finished }
+        if core.withLock({ $0.delaying == 0 }) { finished.resolve(()) } else { checkForHolders() }
+        return finished
     }
 
-    /// Makes a shutdown wait for the deletion of many znodes, until ``cleanUpEnds()``.
+    /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
     package func cleanUpBegins() { core.withLock { $0.cleanUps += 1 } }
     package func cleanUpEnds() { core.withLock { $0.cleanUps -= 1 } }
 
-    /// Makes a shutdown wait for a holder that has lost its lease but may still be working. Its znodes keep other
-    /// clients out for as long as the session is alive.
+    /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
+    /// other clients for as long as the session is alive.
     ///
-    /// - Returns: The function to call, once, when the holder has stopped.
+    /// - Returns: A function to call exactly once, when the holder has stopped.
     package func delayShutdownForStoppingHolder() -> @Sendable () -> Void {
         core.withLock { $0.stoppingHolders += 1 }
         let (observer, _) = observe(delaysShutdown: true) { _ in }
@@ -69,7 +71,7 @@ extension Session {
     private func checkForHolders() {
         TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in
             guard let self else { return }
-            let isOver = core.withLock { core -> Promise<Void>? in
+            let finished = core.withLock { core -> Promise<Void>? in
                 if core.shutdown?.isOver.current != nil { return core.shutdown?.isOver }
                 let heldNothing = core.shutdown?.heldNothing ?? true
                 let holdsNothing = core.lease.holdings == 0 && core.stoppingHolders == 0
@@ -78,7 +80,7 @@ extension Session {
                 let isCleaningUp = core.cleanUps > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
                 return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.isOver : nil
             }
-            if let isOver { isOver.resolve(()) } else { checkForHolders() }
+            if let finished { finished.resolve(()) } else { checkForHolders() }
         }
     }
 }

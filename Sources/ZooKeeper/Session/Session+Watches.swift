@@ -1,21 +1,20 @@
 import Locking
 
-/// The watches of a session: who wants to hear of a change, and what the servers report.
+/// Manages a session's watch subscriptions and delivers watch events to the subscribers.
 extension Session {
-    /// What a watch reports. It leaves out the path, which the subscriber knows, so that no string is created for each
-    /// event.
+    /// A watch event. It omits the path, which the subscriber already knows, to avoid allocating a string per event.
     package struct WatchNews: Hashable, Sendable {
         package var kind: WatchEvent.Kind
-        /// The last component of the path; empty if the watch is on the list of children.
+        /// The last component of the path, or an empty string for a child watch.
         package var name: String
     }
 
     package typealias WatchHandler = @Sendable (Result<WatchNews, RequestFailure>) -> Void
 
-    /// Reserves a place for a watch that the next request will carry. `handler` runs at most once.
+    /// Reserves an entry for a watch that the caller's next request will set. `handler` runs at most once.
     ///
-    /// - Parameter child: the name of the child of `path` to watch; empty for the znode at `path` itself.
-    /// - Throws: ``ZooKeeperError/Code/tooManyWatches``, or the reason why the session ended.
+    /// - Parameter child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
+    /// - Throws: ``ZooKeeperError/Code/tooManyWatches``, or the error that ended the session.
     package func reserveWatch(
         on path: NodePath, child: String = "", by request: WatchKind,
         handler: @escaping WatchHandler
@@ -26,23 +25,23 @@ extension Session {
     package typealias WatchAnswer = @Sendable (Result<Void, RequestFailure>) -> Void
 
     package enum WatchProgress: Sendable {
-        /// The watch still needs a request to carry it.
+        /// The caller must send a request to set the watch.
         case unasked
-        /// A request that carries the watch is under way.
+        /// A request that sets the watch is already pending.
         case asked
         case set
     }
 
-    /// Reserves a place for a watch that `get` sets, for callers that only need the znode to exist and to be watched.
+    /// Reserves an entry for a data watch, for a caller that only needs to know that the znode exists and is watched.
     ///
-    /// If the watch was set in this connection, or a request that sets it is under way, no other request is needed.
-    /// Later changes to the znode are reported in order with everything else.
+    /// No request is needed if the watch was already set on this connection, or if a pending request will set it.
+    /// Subsequent changes to the znode are reported in order with other events and responses.
     ///
-    /// An event may arrive on another thread before this returns ``WatchProgress/set``. The caller has to take that
-    /// event into account.
+    /// The caller must be prepared for an event to arrive on another thread before this method returns
+    /// ``WatchProgress/set``.
     ///
-    /// - Parameter answer: for a watch that is ``WatchProgress/asked``: called once with the answer, in order with
-    ///   events. Not called when the session ends.
+    /// - Parameter onResponse: If the result is ``WatchProgress/requested``, called once with the response, in order
+    ///   with watch events. It is not called when the session ends.
     package func joinWatch(
         on path: NodePath, child: String, handler: @escaping WatchHandler, answer: @escaping WatchAnswer
     ) throws(RequestFailure) -> (id: WatchID, progress: WatchProgress) {
@@ -54,15 +53,15 @@ extension Session {
         let placed = core.withLock { core -> Result<Place, RequestFailure> in
             if case .ended(let code) = core.link { return .failure(RequestFailure(code, wasNeverSent: true)) }
             if let place = place(&core.watches) { return .success(place) }
-            // The lock is held meanwhile, or a new watch on one of these znodes might be dropped with the old one. So
-            // few are dropped at a time: the timer thread may have to wait for this.
+            // Hold the mutex while dropping unused watches, or a new watch on one of these znodes could be dropped
+            // along with the old one. Drop only a few at a time, because the timer thread may be waiting for the mutex.
             while case let unused = core.watches.unused(atMost: 100), !unused.isEmpty, carrier.dropWatches(unused) {
                 core.watches.remove(unused)
                 if let place = place(&core.watches) { return .success(place) }
             }
             let detail =
-                "the client has \(core.watches.count) watches, whose paths take \(core.watches.bytes) bytes: "
-                + "use more clients, or shorter paths"
+                "cannot set another watch because the client has \(core.watches.count) watches whose paths total "
+                + "\(core.watches.bytes) bytes; use more clients or shorter paths"
             return .failure(RequestFailure(.tooManyWatches, detail: detail))
         }
         return try placed.get()
@@ -80,21 +79,21 @@ extension Session {
         }
     }
 
-    /// Drops a watch that nobody waits for. The server may still report its event, which is then ignored.
+    /// Unsubscribes from a watch. The server may still send its event, which is ignored if no subscribers remain.
     package func forgetWatch(_ id: WatchID) {
         core.withLock { $0.watches.forget(id) }
     }
 
-    /// Receives an event from a transport that knows only the path and the list of the watch.
+    /// Handles a watch event from a transport that identifies the watch only by its path and list.
     func fired(_ path: NodePath, in list: WatchTable.List, _ kind: WatchEvent.Kind) {
         if let id = core.withLock({ $0.watches.id(of: path, in: list) }) { fired(id, kind) }
     }
 
-    /// Receives the event of a watch from the transport.
+    /// Handles a watch event from the transport.
     package func fired(_ id: WatchID, _ kind: WatchEvent.Kind) {
-        guard let told = core.withLock({ $0.watches.fired(id) }) else { return }
-        let news = WatchNews(kind: kind, name: told.name)
-        told.first?.tell(.success(news))
-        for handler in told.others { handler.tell(.success(news)) }
+        guard let subscribers = core.withLock({ $0.watches.fired(id) }) else { return }
+        let notification = WatchNews(kind: kind, name: subscribers.name)
+        subscribers.first?.tell(.success(notification))
+        for handler in subscribers.others { handler.tell(.success(notification)) }
     }
 }

@@ -1,14 +1,14 @@
 import Locking
 import Logging
 
-/// One session with the ensemble: its pending requests, its watches and its connection.
+/// One ZooKeeper session, with its pending requests, its watches and its connection state.
 ///
-/// A session ends once: by expiry, by refused credentials or by ``end(_:)``. Its ephemeral znodes and watches end with
-/// it. So code that depends on them has to keep the session that they belong to, not the client, which continues with
-/// the next session.
+/// A session ends exactly once: when it expires, when a server rejects its credentials, or when ``end(_:)`` is called.
+/// Its ephemeral znodes and watches end with it. Code that depends on them must therefore keep a reference to the
+/// session rather than to the client, which continues with a new session.
 package final class Session: Sendable {
     package enum Event: Hashable, Sendable {
-        /// The session is connected, for the `epoch`th time.
+        /// The session has connected. `epoch` is the number of connections so far, including this one.
         case connected(epoch: UInt64)
         case suspended
         /// The client's shutdown has reached a new stage.
@@ -23,8 +23,8 @@ package final class Session: Sendable {
 
     package struct ObserverID: Hashable, Sendable { let key: UInt64 }
 
-    // A struct because a plain closure in a generic container is wrapped in another closure, and there is one observer
-    // for each contender.
+    // The closure is wrapped in a struct because Swift adds a reabstraction thunk to a bare closure that is stored in a
+    // generic container. That cost matters, since every contender has an observer.
     struct Observer {
         let tell: @Sendable (Event) -> Void
         /// Whether a shutdown waits until the observer is removed.
@@ -33,14 +33,14 @@ package final class Session: Sendable {
 
     struct Core {
         var requests = RequestTable()
-        /// Requests that wait for a connection, in order. The C client would accept them too early, and would fail them
-        /// at the next unsuccessful attempt to connect.
+        /// The requests that are waiting for a connection, in submission order. The C client would accept them while
+        /// disconnected, but would fail them as soon as a connection attempt failed.
         var parked: [(id: RequestID, request: Request)] = []
         var watches: WatchTable
         var link = Link.connecting
         var epoch: UInt64 = 0
-        /// How often a server has accepted the session. Unlike `epoch`, this counts a connection from its first moment,
-        /// and also one that is lost before the parked requests are sent.
+        /// The number of times a server has accepted the session. Unlike `epoch`, this is incremented immediately after
+        /// the handshake, so it includes connections that are lost before the parked requests have been sent.
         var handshakes: UInt64 = 0
         var id: Int64 = 0
         var timeout: Duration
@@ -51,15 +51,15 @@ package final class Session: Sendable {
         var sweep: (id: TimerThread.ID, due: Uptime)?
         var lease: Upkeep
         var putOff: [@Sendable () -> Void] = []
-        /// The listings that are under way, by the znode that they list.
+        /// The listings in flight, keyed by the path of the parent znode.
         var listings: [NodePath: Listing] = [:]
         var vacancies = Vacancies()
         var shutdown: Shutdown?
-        /// The number of clean-ups that a shutdown waits for.
+        /// The number of cleanups that a shutdown must wait for.
         var cleanUps = 0
         /// The number of holders that have lost their lease but have not stopped yet.
         var stoppingHolders = 0
-        /// See ``Session/remains``.
+        /// See ``Session/orphanedNodes``.
         var remains: [NodePath: Set<String>] = [:]
     }
 
@@ -67,22 +67,23 @@ package final class Session: Sendable {
     let carrier: Carrier
     let logger: Logger
     let metrics: ClientMetrics?
-    /// Creates what is above the root of the client until a deadline, and returns why that failed; `nil` if the owner
-    /// of the session does not do that.
+    /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
+    /// `nil` if the session's owner does not create them.
     let makeParentsOfRoot: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
-    /// The number of bytes that the root of the client adds to each path.
+    /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
     package let announcements = Announcements()
-    /// Opened when the transport reports a connection, or its refusal, after the session has ended.
+    /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateNews = Latch()
     /// Resolved when the C handle is closed.
     let closed = Promise<Void>()
 
-    /// Creates a session and starts to connect. `observer` receives all events, from the first one on.
+    /// Creates a session and starts connecting. `observer` receives every event, including the first.
     ///
-    /// - Throws: the error of a transport that cannot be opened, for example because the process has no thread left.
+    /// - Throws: The transport's error if it cannot be opened, for example because the process cannot start another
+    ///   thread.
     init(
-        over carrier: Carrier,
+        over transport: Carrier,
         chroot: NodePath = .root,
         timeout: Duration,
         credentials: [Credential] = [],
@@ -92,7 +93,7 @@ package final class Session: Sendable {
         makeParentsOfRoot: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void
     ) throws(ZooKeeperError) {
-        self.carrier = carrier
+        self.carrier = transport
         self.logger = logger
         self.metrics = metrics
         self.makeParentsOfRoot = makeParentsOfRoot
@@ -104,21 +105,21 @@ package final class Session: Sendable {
         _ = observe { [weak self] event in
             if let self { observer(self, event) }
         }
-        // The credentials go ahead of everything else, since requests that wait for the connection are sent in order.
-        // Their answers are not awaited: a refused credential ends the session. They have no deadline, since
-        // they are sent only once, however late the first connection is.
+        // Parked requests are sent in order, so the credentials precede every other request. There is no need to wait
+        // for the responses, because a rejected credential ends the session. The credentials have no deadline because
+        // they are submitted only once and must be sent however long the first connection takes.
         core.withLock { core in
             core.lease.clock.sawNoConnection(at: .now)
-            // Starts the checks for a connection: the first one may take long, and the lease is counted from the last
-            // time when there certainly was none.
+            // Start polling the connection state. The first connection may take a long time, and the lease is measured
+            // from the last instant at which the session was known to be disconnected.
             armUpkeep(&core)
         }
         let deadline = ContinuousClock.now + Duration.seconds(Int64.max).bounded
         for credential in credentials { submit(.authenticate(credential), deadline: deadline) { _ in } }
         do {
-            try carrier.open(timeout: timeout, for: self)
+            try transport.open(timeout: timeout, for: self)
         } catch {
-            carrier.close()
+            transport.close()
             closed.resolve(())
             throw error
         }
@@ -129,12 +130,12 @@ package final class Session: Sendable {
     package var link: Link { core.withLock { $0.link } }
     /// The number of connections so far, which is also the number of the current one.
     package var epoch: UInt64 { core.withLock { $0.epoch } }
-    /// The ID that the servers gave the session; 0 before the first connection.
+    /// The session ID that the servers assigned, or 0 before the first connection.
     package var id: Int64 { core.withLock { $0.id } }
-    /// The session timeout: the requested one before the first connection, then the one that the server agreed to.
+    /// The session timeout: the requested value before the first connection, and the negotiated value afterwards.
     package var timeout: Duration { core.withLock { $0.timeout } }
 
-    /// Whether a server has answered in this connection, or in the last one if there is none at the moment.
+    /// Whether a server has responded on the current connection or, while disconnected, on the most recent one.
     var wasAnswered: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }
 
     /// The server that the session is connected to, as a numeric address and a port, or `nil` while there is no
@@ -143,11 +144,15 @@ package final class Session: Sendable {
 
     // MARK: Observers
 
-    /// Calls `observer` with each later event, on the event loop's thread, in order with answers and watches. Only a
-    /// shutdown is reported on another thread, and to a new observer at once if it has begun.
+    /// Registers `observer` for all subsequent events.
     ///
-    /// - Parameter delaysShutdown: whether a shutdown waits until the observer is removed.
-    /// - Returns: the observer's ID, and the link as of this instant, which the first event changes.
+    /// Events are delivered on the event loop's thread, in order with responses and watch events. Shutdown events are
+    /// the exception: they are delivered on another thread, and a new observer receives one immediately if a shutdown
+    /// has already begun.
+    ///
+    /// - Parameter delaysShutdown: Whether a shutdown waits until the observer is removed.
+    /// - Returns: The observer's ID, and the connection status at the time of registration. The first event that the
+    ///   observer receives is a change from that status.
     package func observe(
         delaysShutdown: Bool = false, _ observer: @escaping @Sendable (Event) -> Void
     ) -> (ObserverID, Link) {
@@ -170,18 +175,18 @@ package final class Session: Sendable {
         _ = observer
     }
 
-    /// Returns when the connection ends, or at `deadline`; at once if there is no connection.
+    /// Waits until the connection ends or `deadline` passes. Returns immediately if the session is not connected.
     func connectionEnds(by deadline: ContinuousClock.Instant) async {
-        let isOver = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: deadline) { isOver.resolve(()) }
+        let finished = Promise<Void>()
+        let timer = TimerThread.shared.schedule(at: deadline) { finished.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
         let (observer, link) = observe { event in
             switch event {
             case .connected, .shuttingDown: break
-            case .suspended, .ended: isOver.resolve(())
+            case .suspended, .ended: finished.resolve(())
             }
         }
-        if link == .connected { await isOver.value() }
+        if link == .connected { await finished.value() }
         removeObserver(observer)
     }
 
@@ -194,32 +199,33 @@ package final class Session: Sendable {
         for observer in observers { observer.tell(event) }
     }
 
-    // MARK: The end
+    // MARK: Ending the session
 
-    /// Ends the session for this client. Every pending request and watch fails with `code`, once, before this returns.
-    /// The C handle is closed on a thread of its own, which takes up to six seconds; await ``closed`` for that.
+    /// Ends the session on the client side. Every pending request and watch fails exactly once with `code` before this
+    /// method returns. The C handle is closed on a separate thread, which takes up to six seconds; await ``closed`` to
+    /// wait for it.
     ///
-    /// The servers delete the ephemeral znodes at once only if they are told. A lost connection is often restored
-    /// within a moment. So if the session is closed while its connection is lost, the handle waits for the next one,
-    /// for up to a second.
+    /// The servers delete the ephemeral znodes immediately only if they receive the close request, and a lost
+    /// connection is often restored quickly. If the session is closed while disconnected, it therefore waits up to one
+    /// second for a new connection before it closes the handle.
     package func end(_ code: ZooKeeperError.Code) {
         _ = end(code) { _ in true }
     }
 
-    /// Ends the session if `condition` holds, with no change in between. Returns whether this call has ended it.
+    /// Atomically checks `condition` and, if it is true, ends the session. Returns whether this call ended the session.
     func end(_ code: ZooKeeperError.Code, if condition: @Sendable (Core) -> Bool) -> Bool {
         let ended = core.withLock {
-            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], waits: Bool)? in
+            core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], awaitsReconnect: Bool)? in
             if case .ended = core.link { return nil }
             guard condition(core) else { return nil }
-            let waits = code == .closed && core.link == .suspended
+            let awaitsReconnect = code == .closed && core.link == .suspended
             core.link = .ended(code)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }
             core.lease.timer = nil
             core.parked = []
-            return (core.requests.removeAll(), core.watches.removeAll(), waits)
+            return (core.requests.removeAll(), core.watches.removeAll(), awaitsReconnect)
         }
         guard let ended else { return false }
         core.withLock(\.shutdown)?.isOver.resolve(())
@@ -229,7 +235,7 @@ package final class Session: Sendable {
         }
         for handler in ended.watches { handler.tell(.failure(RequestFailure(code))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
-            if ended.waits { lateNews.wait(atMost: .seconds(1)) }
+            if ended.awaitsReconnect { lateNews.wait(atMost: .seconds(1)) }
             carrier.close()
             closed.resolve(())
         }

@@ -1,8 +1,10 @@
-/// A watch, and those that share it.
+/// The types that represent a watch and its subscribers.
 extension WatchTable {
-    /// What is watched: a znode, by its parent's path and its own name, and the list. Both strings exist anyway, since
-    /// a contender that waits in a queue keeps the names of the entries that it watches. The whole path would be
-    /// another string for each watch, and there may be thousands.
+    /// The target of a watch: a znode and a watch list.
+    ///
+    /// The znode is stored as its parent's path and its own name. Both strings already exist, because a waiter keeps
+    /// the names of the queue entries that it watches. Storing the full path would allocate another string for each of
+    /// what may be thousands of watches.
     struct Listed: Hashable {
         var parent: NodePath
         /// Empty for the root.
@@ -34,29 +36,30 @@ extension WatchTable {
         }
     }
 
-    /// One of those that share a watch. Most watches have one subscriber, but there may be very many watches, so the
-    /// subscribers are not kept in a dictionary.
+    /// A subscriber to a watch. Subscribers are not stored in a dictionary, because most watches have only one and
+    /// there may be a very large number of watches.
     ///
-    /// The fields of this struct and of the entry are in an order that leaves no gaps, since a table may have ten
-    /// thousand of each.
+    /// The fields of this struct and of `Entry` are ordered to avoid padding, because a table may contain 10,000 of
+    /// each.
     struct Subscriber {
-        /// The handler, or `nil` if the subscriber has lost interest.
+        /// The handler, or `nil` if the subscriber has unsubscribed.
         var handler: Handler?
         var number: UInt32
-        /// Whether the subscriber's request is unanswered. An event that arrives before the answer is not meant for
-        /// this subscriber, which will read the result of the change.
+        /// Whether the subscriber is waiting for the response to its request. An event that arrives before the response
+        /// is not delivered to this subscriber, because the response will already reflect the change.
         var isAsking = true
     }
 
     struct Entry {
         var listed: Listed
-        /// The hash of `listed`, which is kept because computing it takes longer than everything else.
+        /// The hash of `target`, cached because computing it costs more than the rest of a table operation.
         let hash: Int
-        /// Whether the C client holds the watch: an answer has set it, and it has not fired since.
+        /// Whether the watch is registered in the C client, meaning that a response has set it and it has not fired
+        /// since.
         var isSet = false
-        /// The connection in which the watch was set.
+        /// The number of the connection on which the watch was set.
         var connection: UInt32 = 0
-        /// The first subscriber and the others, in the order in which they asked.
+        /// The first subscriber. The rest are in `others`, in the order in which they subscribed.
         var first: Subscriber?
         var others: [Subscriber] = []
 
@@ -69,35 +72,35 @@ extension WatchTable {
             if first == nil, others.isEmpty { first = subscriber } else { others.append(subscriber) }
         }
 
-        /// Records the answer to a subscriber's request. Returns whether there is a subscriber with that number.
-        mutating func settle(_ number: UInt32, holds: Bool) -> Bool {
+        /// Records the response to a subscriber's request, and returns whether a subscriber with that number exists.
+        mutating func settle(_ number: UInt32, isWatchSet: Bool) -> Bool {
             change(number) { subscriber in
                 guard subscriber?.isAsking == true else { return }
                 subscriber?.isAsking = false
-                // A subscriber without a watch or a handler need not be kept.
-                if !holds || subscriber?.handler == nil { subscriber = nil }
+                // Remove the subscriber if the watch was not set or if it has unsubscribed.
+                if !isWatchSet || subscriber?.handler == nil { subscriber = nil }
             }
         }
 
-        /// Records the answer for all subscribers that wait for it. There may be thousands.
-        mutating func settle(_ following: [(number: UInt32, answer: Answer)], holds: Bool) -> Bool {
+        /// Records the response for all subscribers that are waiting for it, of which there may be thousands.
+        mutating func settle(_ following: [(number: UInt32, onResponse: Answer)], isWatchSet: Bool) -> Bool {
             guard !following.isEmpty else { return false }
             let numbers = Set(following.map(\.number))
             var isKnown = false
-            func settled(_ subscriber: Subscriber) -> Subscriber? {
+            func updated(_ subscriber: Subscriber) -> Subscriber? {
                 guard numbers.contains(subscriber.number) else { return subscriber }
                 isKnown = true
                 var subscriber = subscriber
                 subscriber.isAsking = false
-                return holds && subscriber.handler != nil ? subscriber : nil
+                return isWatchSet && subscriber.handler != nil ? subscriber : nil
             }
-            first = first.flatMap(settled)
-            others = others.compactMap(settled)
+            first = first.flatMap(updated)
+            others = others.compactMap(updated)
             return isKnown
         }
 
-        /// Changes the subscriber with that number, or removes it if `body` sets it to `nil`. Returns whether there was
-        /// one.
+        /// Modifies the subscriber with the given number, or removes it if `body` sets it to `nil`. Returns whether the
+        /// subscriber existed.
         @discardableResult
         mutating func change(_ number: UInt32, _ body: (inout Subscriber?) -> Void) -> Bool {
             if first?.number == number {

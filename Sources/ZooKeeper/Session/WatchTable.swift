@@ -1,38 +1,39 @@
-/// The watches of one session, and the size of the packet that would set them again after a reconnect.
+/// Tracks a session's watches and the size of the packet that re-registers them after a reconnect.
 ///
-/// The C client sends all watches again in one packet. If that is over the server's limit (1 MB by default), the server
-/// drops the connection, and the client reconnects and fails forever. So the bytes are counted here, and a watch that
-/// would exceed the limit is refused while everything still works.
+/// The C client re-registers all watches in a single packet. If that packet exceeds the server's limit (1 MB by
+/// default), the server drops the connection, and the client reconnects and fails indefinitely. This table therefore
+/// counts the bytes and rejects a watch that would exceed the limit, before it can cause that failure.
 ///
-/// A path is watched at most once in each list of that packet. All subscribers to it share the watch, and a watch
-/// without subscribers is kept for the next one. So subscribers that come and go at one znode do not add to the packet.
-/// Only when there is no room for another watch are those without subscribers given up.
+/// A path appears at most once in each of the packet's lists. All of its subscribers share one watch, and a watch with
+/// no subscribers is kept for reuse, so repeatedly subscribing to the same znode does not grow the packet. Unused
+/// watches are dropped only when there is no room for a new watch.
 struct WatchTable {
-    /// The lists of the packet.
+    /// The watch lists in the packet.
     enum List: Hashable { case data, exists, children }
 
-    // A struct because a plain closure in an optional is wrapped in another closure, and unwrapped into a third.
+    // The closure is wrapped in a struct because Swift adds a reabstraction thunk when a bare closure is stored in an
+    // optional, and another when it is unwrapped.
     struct Handler { let tell: Session.WatchHandler }
 
     typealias Answer = Session.WatchAnswer
 
     typealias Progress = Session.WatchProgress
 
-    /// The limit for the bytes of all watches. It is less than the default packet limit of servers (`jute.maxbuffer`,
-    /// 1,048,575 bytes), of which the packet needs 28 for itself.
+    /// The maximum total size of all watches, in bytes. It is below the servers' default packet limit
+    /// (`jute.maxbuffer`, 1,048,575 bytes), of which the packet's own overhead uses 28 bytes.
     static let byteBudget = 1_000_000
 
     private var entries = SlotArray<Entry>()
-    /// The keys of the entries by the hash of `listed`. If two entries have the same hash, only one of them is found
-    /// here, and shared.
+    /// Maps the hash of each entry's `target` to the entry's key. If two hashes collide, only one of the entries is
+    /// indexed here and can be shared.
     private var keys: [Int: UInt64] = [:]
-    /// The subscribers that wait for the answer to another subscriber's request, by the key of the watch. While there
-    /// are any, such a request is under way.
-    private var followers: [UInt64: [(number: UInt32, answer: Answer)]] = [:]
-    /// The number of the last subscriber. It only has to distinguish those that share a watch at one time, so it may
-    /// wrap around.
+    /// The subscribers that are waiting for the response to another subscriber's request, indexed by the watch's key.
+    /// Such a request is pending whenever a watch has followers.
+    private var followers: [UInt64: [(number: UInt32, onResponse: Answer)]] = [:]
+    /// The most recently assigned subscriber number. It may wrap around, because it only needs to distinguish the
+    /// concurrent subscribers to one watch.
     private var lastSubscriber: UInt32 = 0
-    /// Changes with each connection.
+    /// A counter that is incremented whenever the connection changes.
     private var connection: UInt32 = 0
     private(set) var bytes = 0
     /// How many bytes the chroot adds to each path in the packet.
@@ -42,7 +43,7 @@ struct WatchTable {
         self.prefixLength = prefixLength
     }
 
-    /// The number of watches that the C client holds or may come to hold.
+    /// The number of watches that are registered in the C client or whose registration is pending.
     var count: Int { entries.count }
 
     /// The number of subscribers that have a handler to call.
@@ -52,96 +53,97 @@ struct WatchTable {
         return count
     }
 
-    /// Reserves a place for a watch that the next request will carry. Returns `nil` if one more watch would exceed the
-    /// budget.
+    /// Reserves an entry for a watch that the caller's next request will set. Returns `nil` if another watch would
+    /// exceed the budget.
     ///
-    /// - Parameter child: the name of the child of `path` to watch; empty for the znode at `path` itself.
+    /// - Parameter child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
     mutating func insert(
         path: NodePath, child: String = "", list: List, handler: @escaping Session.WatchHandler
     ) -> WatchID? {
-        place(Listed(path, child: child, list), Handler(tell: handler), nil)?.id
+        subscribe(Listed(path, child: child, list), Handler(tell: handler), nil)?.id
     }
 
-    /// Does the same for callers that only need the watch to be set. If it was set in this connection, or if another
-    /// request that is under way carries it, no further request is needed.
+    /// Reserves an entry for a caller that needs only the watch and not the znode's data. No request is needed if the
+    /// watch was already set on this connection, or if a pending request will set it.
     ///
-    /// - Parameter answer: called with the answer to that other request.
+    /// - Parameter onResponse: Called with the response to that pending request.
     mutating func join(
         path: NodePath, child: String = "", list: List, handler: @escaping Session.WatchHandler,
         answer: @escaping Answer
     ) -> (id: WatchID, progress: Progress)? {
-        place(Listed(path, child: child, list), Handler(tell: handler), answer)
+        subscribe(Listed(path, child: child, list), Handler(tell: handler), answer)
     }
 
-    /// - Parameter answer: `nil` if the watch needs a request of its own.
-    private mutating func place(_ listed: Listed, _ handler: Handler, _ answer: Answer?)
+    /// - Parameter onResponse: The handler for a shared request's response, or `nil` if the subscriber sends its own
+    ///   request.
+    private mutating func subscribe(_ target: Listed, _ handler: Handler, _ onResponse: Answer?)
         -> (id: WatchID, progress: Progress)?
     {
-        let hash = listed.hashValue
+        let hash = target.hashValue
         let number = lastSubscriber &+ 1
         lastSubscriber = number
         let known = keys[hash]
         var progress: Progress?
         if let known {
             entries.change(known) { entry in
-                guard entry.listed == listed else { return }
+                guard entry.listed == target else { return }
                 let isSet = entry.isSet && entry.connection == connection
-                progress = answer == nil ? .unasked : isSet ? .set : entry.isAsking ? .asked : .unasked
+                progress = onResponse == nil ? .unasked : isSet ? .set : entry.isAsking ? .asked : .unasked
                 entry.append(Subscriber(handler: handler, number: number, isAsking: progress != .set))
             }
         }
         if let known, let progress {
-            if progress == .asked, let answer { followers[known, default: []].append((number, answer)) }
+            if progress == .asked, let onResponse { followers[known, default: []].append((number, onResponse)) }
             return (WatchID(key: known, subscriber: number), progress)
         }
-        guard bytes + size(of: listed) <= Self.byteBudget else { return nil }
-        bytes += size(of: listed)
-        var entry = Entry(listed: listed, hash: hash)
+        guard bytes + size(of: target) <= Self.byteBudget else { return nil }
+        bytes += size(of: target)
+        var entry = Entry(listed: target, hash: hash)
         entry.append(Subscriber(handler: handler, number: number))
         let key = entries.insert(entry)
         if known == nil { keys[hash] = key }
         return (WatchID(key: key, subscriber: number), .unasked)
     }
 
-    /// Records the answer to the request that carried the watch. The C client sets the watch then, or never: a `get` of
-    /// a missing znode leaves no watch, an `exists` does.
+    /// Records the response to the request that carried the watch. The response determines whether the C client
+    /// registers the watch: for a missing znode, `exists` registers one but `get` does not.
     ///
-    /// - Returns: the handlers of others that wait for the same answer.
+    /// - Returns: The handlers of the other subscribers that are waiting for the same response.
     @discardableResult
     mutating func settle(_ id: WatchID, failure: ZooKeeperError.Code?) -> [Answer] {
         let following = followers.isEmpty ? [] : followers.removeValue(forKey: id.key) ?? []
         entries.change(id.key) { entry in
-            let holds = failure == nil || (failure == .noNode && entry.listed.list == .exists)
-            var isKnown = entry.settle(id.subscriber, holds: holds)
-            if entry.settle(following, holds: holds) { isKnown = true }
-            if isKnown, holds { (entry.isSet, entry.connection) = (true, connection) }
+            let isWatchSet = failure == nil || (failure == .noNode && entry.listed.list == .exists)
+            var isKnown = entry.settle(id.subscriber, isWatchSet: isWatchSet)
+            if entry.settle(following, isWatchSet: isWatchSet) { isKnown = true }
+            if isKnown, isWatchSet { (entry.isSet, entry.connection) = (true, connection) }
         }
         removeIfUnused(id.key)
-        // Frees the memory: thousands may have followed one request, and may never do so again.
+        // Release the dictionary's storage, which may have grown to thousands of entries in a one-off burst.
         if followers.isEmpty, followers.capacity > 64 { followers = [:] }
-        return following.map(\.answer)
+        return following.map(\.onResponse)
     }
 
-    /// Withdraws a watch whose request was never sent.
+    /// Withdraws a subscriber whose request was never sent.
     ///
-    /// - Returns: the handlers of others that relied on that request.
+    /// - Returns: The handlers of the other subscribers that relied on that request.
     @discardableResult
     mutating func withdraw(_ id: WatchID) -> [Answer] {
-        var isAsking = false
+        var hasOtherRequest = false
         let following = followers[id.key] ?? []
         entries.change(id.key) { entry in
             entry.change(id.subscriber) { $0 = nil }
-            // All followers count as asking; this tells whether anybody else is.
-            isAsking = entry.subscribers.count(where: \.isAsking) > following.count
-            if !isAsking { _ = entry.settle(following, holds: false) }
+            // Followers also count as awaiting a response, so any excess is a subscriber with its own pending request.
+            hasOtherRequest = entry.subscribers.count(where: \.isAsking) > following.count
+            if !hasOtherRequest { _ = entry.settle(following, isWatchSet: false) }
         }
         removeIfUnused(id.key)
-        guard !following.isEmpty, !isAsking else { return [] }
+        guard !following.isEmpty, !hasOtherRequest else { return [] }
         followers[id.key] = nil
-        return following.map(\.answer)
+        return following.map(\.onResponse)
     }
 
-    /// Removes a subscriber that has lost interest. The C client may still hold the watch.
+    /// Removes a subscriber. The watch may remain registered in the C client.
     mutating func forget(_ id: WatchID) {
         entries.change(id.key) { entry in
             entry.change(id.subscriber) { subscriber in
@@ -150,7 +152,7 @@ struct WatchTable {
         }
     }
 
-    /// Returns some of the watches that are set and have no subscribers.
+    /// Returns up to `limit` watches that are set but have no subscribers.
     func unused(atMost limit: Int) -> [SetWatch] {
         var unused: [SetWatch] = []
         entries.forEach { key, entry in
@@ -160,7 +162,7 @@ struct WatchTable {
         return unused
     }
 
-    /// Removes watches that the C client does not keep any more.
+    /// Removes watches that are no longer registered in the C client.
     mutating func remove(_ watches: [SetWatch]) {
         for watch in watches {
             entries.change(watch.id.key) { $0.isSet = false }
@@ -170,12 +172,12 @@ struct WatchTable {
 
     /// Returns the watch on `path` in that list, if there is one.
     func id(of path: NodePath, in list: List) -> WatchID? {
-        let listed = Listed(path, child: "", list)
-        if let key = keys[listed.hashValue], entries[key]?.listed == listed { return WatchID(key: key) }
-        // Another entry has the same hash.
+        let target = Listed(path, child: "", list)
+        if let key = keys[target.hashValue], entries[key]?.listed == target { return WatchID(key: key) }
+        // Fall back to a linear search, in case of a hash collision.
         var found: WatchID?
         entries.forEach { key, entry in
-            if entry.listed == listed { found = WatchID(key: key) }
+            if entry.listed == target { found = WatchID(key: key) }
         }
         return found
     }
@@ -183,23 +185,23 @@ struct WatchTable {
     /// Records that the watch has fired, and returns the handlers to call, in the order in which they subscribed.
     /// Usually there is one.
     ///
-    /// - Returns: the name for ``Session/WatchNews`` and the handlers, or `nil` if there is no such watch.
+    /// - Returns: The name for ``Session/WatchNotification`` and the handlers, or `nil` if there is no such watch.
     mutating func fired(_ id: WatchID) -> (name: String, first: Handler?, others: [Handler])? {
-        var told: (name: String, first: Handler?, others: [Handler])?
+        var result: (name: String, first: Handler?, others: [Handler])?
         entries.change(id.key) { entry in
             entry.isSet = false
-            told = (entry.listed.list == .children ? "" : entry.listed.name, nil, [])
-            if entry.first?.isAsking == false { told?.first = entry.first.take()?.handler }
+            result = (entry.listed.list == .children ? "" : entry.listed.name, nil, [])
+            if entry.first?.isAsking == false { result?.first = entry.first.take()?.handler }
             guard !entry.others.isEmpty else { return }
-            told?.others = entry.others.filter { !$0.isAsking }.compactMap(\.handler)
+            result?.others = entry.others.filter { !$0.isAsking }.compactMap(\.handler)
             entry.others.removeAll { !$0.isAsking }
         }
         removeIfUnused(id.key)
-        return told
+        return result
     }
 
-    /// Records that the connection was lost, or that there is a new one. In a new connection, the C client sets its
-    /// watches again. The server then reports what has happened in between, but in no particular order.
+    /// Records that the connection was lost or re-established. On a new connection, the C client re-registers its
+    /// watches, and the server reports the changes that were missed, in no particular order.
     mutating func connectionChanged() { connection &+= 1 }
 
     mutating func removeAll() -> [Handler] {
@@ -216,12 +218,12 @@ struct WatchTable {
         bytes -= size(of: entry.listed)
     }
 
-    private func size(of listed: Listed) -> Int {
-        4 + prefixLength + listed.length
+    private func size(of target: Listed) -> Int {
+        4 + prefixLength + target.length
     }
 }
 
-/// The ID of one subscriber to one watch of a session.
+/// Identifies one subscriber to one of a session's watches.
 package struct WatchID: Hashable, Sendable {
     /// The key of the watch, which is the same for all of its subscribers.
     let key: UInt64
@@ -232,6 +234,6 @@ package struct WatchID: Hashable, Sendable {
         self.subscriber = subscriber
     }
 
-    /// The place of the watch in the table. Low places are taken first.
+    /// The watch's slot index in the table. Low indices are used first.
     var slot: Int { SlotArray<Void>.slot(of: key) }
 }

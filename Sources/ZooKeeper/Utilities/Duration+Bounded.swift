@@ -1,4 +1,5 @@
 extension Duration {
-    /// The duration, limited to a century. That is as good as forever, and instants can be computed with it.
+    /// The duration, capped at 100 years. That is effectively infinite, but can be added to an instant without
+    /// overflow.
     package var bounded: Duration { min(self, .seconds(3_155_760_000)) }
 }

@@ -5,8 +5,9 @@ package final class Promise<Value: Sendable>: Sendable {
     private typealias Waiter = UnsafeContinuation<Value?, Never>
 
     private enum State {
-        /// The waiters by ticket; `nil` while a waiter has its ticket but not yet its continuation. A ticket that is
-        /// missing here was withdrawn, so a cancellation that comes before the continuation is not lost.
+        /// The waiters, keyed by ticket. A value is `nil` while a waiter has a ticket but no continuation yet. A
+        /// missing ticket has been withdrawn, which ensures that a cancellation arriving before the continuation is not
+        /// lost.
         case pending([UInt64: Waiter?], next: UInt64)
         case resolved(Value)
     }
@@ -15,7 +16,7 @@ package final class Promise<Value: Sendable>: Sendable {
 
     package init() {}
 
-    /// Sets the value, unless there is one. Returns whether this call has set it.
+    /// Sets the value unless it is already set, and returns whether this call set it.
     @discardableResult
     package func resolve(_ value: Value) -> Bool {
         let waiters = state.withLock { state -> [UInt64: Waiter?]? in
@@ -53,7 +54,7 @@ package final class Promise<Value: Sendable>: Sendable {
         }
     }
 
-    /// Returns a ticket to wait with, or `nil` if the value is there.
+    /// Returns a ticket for a new waiter, or `nil` if the promise is already resolved.
     private func reserve() -> UInt64? {
         state.withLock { state in
             guard case .pending(var waiters, let next) = state else { return nil }
@@ -64,7 +65,7 @@ package final class Promise<Value: Sendable>: Sendable {
     }
 
     private func add(_ waiter: Waiter, _ ticket: UInt64) {
-        let answer = state.withLock { state -> Value?? in
+        let result = state.withLock { state -> Value?? in
             switch state {
             case .resolved(let value):
                 return .some(value)
@@ -75,7 +76,7 @@ package final class Promise<Value: Sendable>: Sendable {
                 return nil
             }
         }
-        if let answer { waiter.resume(returning: answer) }
+        if let result { waiter.resume(returning: result) }
     }
 
     private func withdraw(_ ticket: UInt64) {

@@ -1,10 +1,11 @@
-/// A collection of values in slots that are reused, under keys that are not: the key of a removed value finds nothing.
+/// A collection that reuses storage slots but not keys, so looking up the key of a removed value returns `nil`.
 ///
-/// Keys fit into 48 bits: 24 for the slot and 24 for how often it was used before. They are the contexts that the C
-/// client passes to callbacks, so a late or repeated callback does no harm.
+/// A key fits in 48 bits: 24 for the slot index and 24 for the slot's generation, which counts its previous uses. Keys
+/// serve as the context values that the C client passes to callbacks, which makes a late or duplicate callback
+/// harmless.
 struct SlotArray<Value> {
     private struct Slot {
-        // The value comes first, since the generation often fits into the unused part of the value's last word.
+        // The value comes first because the generation often fits in the padding at the end of the value.
         var value: Value?
         var generation: UInt32 = 0
     }
@@ -49,7 +50,7 @@ struct SlotArray<Value> {
 
     /// Changes the value in place, if the key is still valid.
     mutating func change(_ key: UInt64, _ body: (inout Value) -> Void) {
-        // The value is taken out of its slot while it changes. Otherwise its arrays and dictionaries would be copied.
+        // Move the value out of its slot while modifying it, to avoid copy-on-write of its arrays and dictionaries.
         guard let index = index(of: key), var value = slots[index].value.take() else { return }
         body(&value)
         slots[index].value = value
@@ -84,7 +85,7 @@ struct SlotArray<Value> {
 
     private func index(of key: UInt64) -> Int? {
         let index = Self.slot(of: key)
-        // The generation of a free slot differs from that of all keys that were returned for it.
+        // A free slot's generation differs from that of every key issued for it.
         guard index < slots.count, UInt64(slots[index].generation) == key >> Self.indexBits else { return nil }
         return index
     }

@@ -4,8 +4,8 @@ import Glibc
 import Darwin
 #endif
 
-/// Comparison by bytes. Swift compares and hashes strings by canonical equivalence, while znodes are told apart by
-/// their bytes.
+/// Bytewise comparison and hashing. Swift compares strings by Unicode canonical equivalence, whereas ZooKeeper
+/// distinguishes znode names by their bytes.
 extension String {
     func hasSameBytes(as other: String) -> Bool {
         withBytes { left in
@@ -21,8 +21,8 @@ extension String {
         withBytes { hasher.combine(bytes: UnsafeRawBufferPointer($0)) }
     }
 
-    /// Calls `body` with the bytes of the string in place. (`withUTF8` would need a copy of the string, as it may
-    /// change it.)
+    /// Calls `body` with the string's UTF-8 bytes, in place if possible. `withUTF8` is mutating, so it would require a
+    /// copy of the string.
     @inlinable package func withBytes<Value>(_ body: (UnsafeBufferPointer<UInt8>) -> Value) -> Value {
         utf8.withContiguousStorageIfAvailable(body) ?? Array(utf8).withUnsafeBufferPointer(body)
     }

@@ -1,10 +1,10 @@
 extension String {
-    /// The text made safe for a terminal: each character that would move the cursor, change colours or reorder letters
-    /// is replaced by `?`.
+    /// A copy of the string that is safe to print to a terminal. Every character that could move the cursor, change
+    /// colours or reorder text is replaced with `?`.
     ///
-    /// Text from other programs passes through this before it reaches a terminal or a log: labels, names of znodes and
-    /// hosts, reasons, and errors that quote them. `JSONLine` escapes the same characters instead, so that programs
-    /// get the original text.
+    /// Text from other processes is sanitized this way before it reaches a terminal or a log. That includes labels,
+    /// znode names, host names, reasons, and errors that quote any of these. `JSONLine` escapes the same characters
+    /// instead, so that applications can recover the original text.
     package var plain: String {
         guard unicodeScalars.contains(where: \.steersTerminals) else { return self }
         return String(String.UnicodeScalarView(unicodeScalars.map { $0.steersTerminals ? "?" : $0 }))
@@ -12,9 +12,9 @@ extension String {
 }
 
 extension Unicode.Scalar {
-    /// Whether the scalar can change how a terminal shows the rest of the text. This is so for control characters, for
-    /// line separators, and for invisible characters such as direction marks. The two joiners that Persian, Indian
-    /// scripts and emojis need are harmless.
+    /// Whether the scalar can change how a terminal displays the text that follows. This is true of control characters,
+    /// line separators, and invisible characters such as direction marks. It is false for the zero-width joiner and
+    /// non-joiner, which are harmless and are needed by Persian, Indic scripts and emoji.
     package var steersTerminals: Bool {
         if value < 0x7F { return value < 0x20 }
         switch properties.generalCategory {

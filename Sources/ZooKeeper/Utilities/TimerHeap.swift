@@ -1,4 +1,4 @@
-/// Values ordered by the instant at which they are due. The earliest is found at once.
+/// A min-heap of values ordered by the instant at which they are due.
 struct TimerHeap<Value> {
     struct Key: Hashable, Sendable { fileprivate let number: UInt64 }
 
@@ -8,8 +8,8 @@ struct TimerHeap<Value> {
     }
 
     private var heap: [Entry] = []
-    /// The values by number. Entries of the heap that are missing here were cancelled, and are dropped when they come
-    /// up.
+    /// The values, keyed by entry number. A heap entry with no value here was cancelled, and is discarded when it
+    /// reaches the top.
     private var values: [UInt64: Value] = [:]
     private var nextNumber: UInt64 = 0
 
@@ -31,7 +31,8 @@ struct TimerHeap<Value> {
     @discardableResult
     mutating func remove(_ key: Key) -> Value? {
         let value = values.removeValue(forKey: key.number)
-        // Cancelled timers are the common case (an acquire that did not time out): keep the heap from filling up.
+        // Most timers are cancelled, because most acquisitions do not time out. Compact the heap so that their entries
+        // do not accumulate.
         if heap.count > 64, heap.count > 2 * values.count {
             heap.removeAll { values[$0.number] == nil }
             for index in stride(from: heap.count / 2 - 1, through: 0, by: -1) { siftDown(index) }

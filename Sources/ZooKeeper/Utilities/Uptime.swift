@@ -1,8 +1,9 @@
-/// An instant of `ContinuousClock`, counted from when this process first used it.
+/// A `ContinuousClock` instant, stored as an offset from this type's first use in the process.
 ///
-/// The layout of `ContinuousClock.Instant` is known only at run time, so each copy and comparison of one goes through a
-/// table of functions. This type represents the same instant in a form that the compiler knows. Each answer needs a
-/// dozen comparisons, which took a quarter of this library's computing time for an acquire and release.
+/// The layout of `ContinuousClock.Instant` is known only at run time, so every copy and comparison goes through a
+/// witness table. This type represents the same instant with a layout that is known at compile time. Each response
+/// requires about a dozen comparisons, which with `ContinuousClock.Instant` accounted for a quarter of this library's
+/// CPU time for an acquire and release.
 package struct Uptime: InstantProtocol {
     private static let origin = ContinuousClock.now
 

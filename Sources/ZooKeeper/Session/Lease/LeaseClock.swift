@@ -1,61 +1,71 @@
-/// Computes until when a session is guaranteed to exist, from the requests that were answered.
+/// Computes how long a session is guaranteed to exist, based on the responses that it has received.
 ///
-/// This is a pure value, without a clock or I/O. Its driver records what happened, with instants taken before a request
-/// was sent and after its answer arrived, and reads ``validUntil``.
+/// This is a pure value type that neither reads a clock nor performs I/O. Its driver records each request, with
+/// timestamps taken before the request was sent and after the response arrived, and then reads ``validUntil``.
 ///
-/// The result is not simply one session timeout after the last answer. A follower that is cut off from its peers
-/// continues to answer pings and reads for up to its `syncLimit`, although the leader may have ended the session.
-/// Acknowledged writes do not keep a session alive either: the leader hears of a session only when it connects, and
-/// from the activity that followers *relay* in their answers to the leader's pings, every half tick. But what a
-/// follower relays reaches the leader in order with the writes that it forwards. So once a write is committed,
-/// everything that was relayed before it has reached the leader; and whatever was answered half a tick before the write
-/// was sent had been relayed by then. This leads to the following terms:
+/// The result is not simply one session timeout after the last response. A follower that is partitioned from its peers
+/// keeps responding to pings and reads for up to its `syncLimit`, even though the leader may have expired the session.
+/// Acknowledged writes do not keep a session alive either. The leader learns that a session is active only when the
+/// session connects, or when a follower *relays* its activity in response to the leader's ping, every half tick.
 ///
-/// - *proof*: a write that succeeded; *activity*: any request that was answered in this connection, with success or
-///   not;
-/// - *confirmed*: a second proof shows that pings and relays were not late at the time of the first. The session exists
-///   for its timeout, counted from the start of the latest activity that was answered at least ``relayAllowance``
-///   before the first proof was sent;
-/// - *provisional*: a single proof, with a larger allowance. The first acquire in an idle session has to rely on this;
-/// - *floor*: a connection begins with a handshake that goes through the leader, so the timeout may be counted from an
-///   instant before the handshake, without any relay. A proof in that connection shows that the leader had not been
-///   deposed.
+/// However, a follower's relays reach the leader in order with the writes that the follower forwards. Once a write is
+/// committed, every earlier relay has therefore reached the leader, and those relays cover every request that received
+/// its response at least half a tick before the write was sent. The calculation uses these terms:
 ///
-/// A simulation of late servers (`LeaseLatenessTests`) measures how much delay this tolerates, in fractions of the
-/// session timeout T. A confirmed lease tolerates pings of the leader that are late by up to 0.3 T, or relays of the
-/// followers that are late by up to 0.3 T, or both by up to 0.1 T. After a *stall*, which is a partition that heals or
-/// a pause of a server that ends before any server is given up, it tolerates pings that are late by up to 0.15 T, or
-/// relays that are late by up to T/12 more. A provisional lease tolerates a total delay of pings and relays of up to
-/// T/3 less half a tick, and no stall. These figures are for a client that does not know the tick. One that knows it
-/// allows for no more than half a tick, so a provisional lease tolerates a total delay of T/12.
+/// - A *quorum write* is a write that succeeded.
+/// - An *activity* is any request that received a response on the current connection, whether or not it succeeded.
+/// - A lease is *confirmed* when a second quorum write shows that pings and relays were on time when the first was
+///   sent. The session then exists for one timeout, measured from the start of the latest activity whose response
+///   arrived at least ``relayAllowance`` before the first write was sent.
+/// - A lease is *provisional* when it is based on a single quorum write, with a larger allowance. The first acquisition
+///   in an idle session has to rely on a provisional lease.
+/// - The *floor* is an instant before the connection's handshake. The handshake goes through the leader, so the timeout
+///   can be measured from the floor without any relay. A quorum write on that connection shows that the leader had not
+///   been deposed.
 ///
-/// With longer delays, a session may end while its lease still counts as valid: with relays late by 0.3 T after a
-/// stall, this happened in 2 of 1000 schedules. It may also happen when the machine stops the clock. Fencing tokens
+/// `LeaseLatenessTests` simulates slow servers to measure how much delay a lease tolerates, as a fraction of the
+/// session timeout T. In these results, a *stall* is a partition or a server pause that ends before any server is
+/// dropped from the ensemble.
+///
+/// - A confirmed lease tolerates leader pings that are up to 0.3 T late, follower relays that are up to 0.3 T late, or
+///   both up to 0.1 T late.
+/// - After a stall, a confirmed lease tolerates pings that are up to 0.15 T late, or relays that are late by up to a
+///   further T/12.
+/// - A provisional lease tolerates a combined ping and relay delay of up to T/3 minus half a tick, and does not
+///   tolerate a stall.
+///
+/// These figures apply to a client that does not know the servers' tick. A client that knows it allows for only half a
+/// tick, so its provisional lease tolerates a combined delay of T/12.
+///
+/// With longer delays, a session can expire while its lease is still considered valid. With relays 0.3 T late after a
+/// stall, this happened in 2 of 1,000 schedules. It can also happen if the machine's clock stops. Fencing tokens
 /// protect against these cases.
 package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendable where Instant.Duration == Duration {
-    /// The rules that the result relies on. The simulation shows that each of them is needed, by leaving it out.
+    /// Deliberate bugs for mutation testing. Every switch is `true` in production, and setting one to `false` injects
+    /// its bug. The simulation injects each bug to show that the corresponding safeguard is necessary.
     package struct Rules: Hashable, Sendable {
-        /// Whether a lease is confirmed by two proofs with some time between them, rather than by one.
+        /// Bug when `false`: confirms a lease with a single quorum write instead of two that are spaced apart.
         package var confirmsByTwoProofs = true
-        /// Whether a lease is counted from when a request was sent, rather than from when its answer arrived, which may
-        /// have been delayed.
+        /// Bug when `false`: measures the lease from when a response arrived, which may have been delayed, instead of
+        /// from when the request was sent.
         package var countsFromTheStart = true
-        /// Whether only writes are proofs. Reads are also answered by followers that the leader has given up.
+        /// Bug when `false`: treats reads as quorum writes, although a follower that the leader has dropped still
+        /// responds to reads.
         package var provesByWritesOnly = true
-        /// Whether an activity counts only after ``relayAllowance``, since it is relayed with the leader's next ping
-        /// and not at once.
+        /// Bug when `false`: counts an activity immediately instead of after ``LeaseClock/relayAllowance``, although
+        /// the follower relays it only at the leader's next ping.
         package var allowsForRelay = true
 
         package init() {}
         package static var sound: Self { Self() }
     }
 
-    /// The settings of a client.
+    /// The client's lease settings.
     package struct Configuration: Hashable, Sendable {
-        /// How much faster the server's clock may run, as a fraction.
+        /// How much faster the server's clock may run than the client's, as a fraction.
         package var drift = 0.001
-        /// The servers' tick, if it is known. Otherwise the session timeout is assumed to be the shortest that servers
-        /// allow: two ticks.
+        /// The servers' tick time, if known. If `nil`, the session timeout is assumed to be two ticks, the minimum that
+        /// servers allow.
         package var tick: Duration?
 
         package init() {}
@@ -66,49 +76,49 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         package var end: Instant
     }
 
-    /// Values derived from the session timeout. They are computed once for each connection, since every answer needs
+    /// Intervals derived from the session timeout. They are computed once per connection, because every response needs
     /// them.
-    private struct Spans: Hashable, Sendable {
+    private struct Intervals: Hashable, Sendable {
         var relayAllowance: Duration
         var proofSpacing: Duration
-        /// The sum of `relayAllowance` and `proofSpacing`.
+        /// The sum of `relayAllowance` and `writeSpacing`.
         var provisionalAllowance: Duration
         var half: Duration
-        /// The shortest time between two answers that are kept.
-        var grain: Duration
+        /// The minimum interval between two stored responses.
+        var resolution: Duration
         var lifetime: Duration
 
-        init(_ timeout: Duration, _ configuration: Configuration, _ rules: Rules) {
+        init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: Rules) {
             relayAllowance =
-                rules.allowsForRelay ? min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4) : .zero
+                injectedBugs.allowsForRelay ? min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4) : .zero
             proofSpacing = timeout / 12
             provisionalAllowance = relayAllowance + proofSpacing
             half = timeout / 2
-            grain = timeout / 64
+            resolution = timeout / 64
             lifetime = timeout * (1 - configuration.drift)
         }
     }
 
     private let rules: Rules
     private let configuration: Configuration
-    private var spans: Spans
-    /// The session timeout that the servers agreed to.
+    private var intervals: Intervals
+    /// The negotiated session timeout.
     package private(set) var timeout: Duration
-    /// The instant until which the session is guaranteed to exist and the lease is valid; `nil` if nothing has proven
-    /// it yet.
+    /// The instant until which the session is guaranteed to exist and the lease is valid, or `nil` if no quorum write
+    /// has established that yet.
     package private(set) var validUntil: Instant?
-    /// The instant until which two proofs confirm the lease.
+    /// The end of the confirmed lease, which is backed by two quorum writes.
     package private(set) var confirmedUntil: Instant?
 
-    /// The activities in the order of their answers. Like `proofs`, this has only some of them, with a minimum
-    /// distance.
+    /// The activities, ordered by when their responses arrived. Like `quorumWrites`, this is only a sample, with a
+    /// minimum interval between entries.
     package private(set) var activities: [Answered] = []
     package private(set) var proofs: [Answered] = []
     package private(set) var isConnected = false
     package private(set) var floor: Instant?
-    /// The last instant at which there was certainly no connection.
+    /// The last instant at which the session was known to be disconnected.
     package private(set) var lastDown: Instant?
-    /// The instant that ``validUntil`` is counted from.
+    /// The instant from which ``validUntil`` is measured.
     package private(set) var base: Instant?
     package private(set) var confirmedBase: Instant?
 
@@ -116,37 +126,37 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         self.timeout = timeout
         self.configuration = configuration
         self.rules = rules
-        spans = Spans(timeout, configuration, rules)
+        intervals = Intervals(timeout, configuration, rules)
     }
 
-    /// How long before a write a request must have been answered for the leader to hear of it before the write: half a
-    /// tick, which is the time between two of the leader's pings.
-    package var relayAllowance: Duration { spans.relayAllowance }
+    /// How long before a write a response must have arrived for the leader to learn of that activity before the write.
+    /// This is half a tick, the interval between the leader's pings.
+    package var relayAllowance: Duration { intervals.relayAllowance }
 
-    /// How far apart two proofs have to be for the second to confirm the first.
-    package var proofSpacing: Duration { spans.proofSpacing }
+    /// The minimum interval between two quorum writes for the second to confirm the first.
+    package var proofSpacing: Duration { intervals.proofSpacing }
 
-    /// The earliest proof of this connection that no later one has confirmed.
+    /// The earliest quorum write on this connection that no later write has confirmed.
     var firstUnconfirmedProof: Answered? {
         proofs.last.flatMap { last in proofs.first { $0.end > last.start.rewound(by: proofSpacing) } }
     }
 
-    // MARK: Recording what happened
+    // MARK: Recording events
 
     /// Records that at `instant` there was neither a connection nor a handshake.
     package mutating func sawNoConnection(at instant: Instant) {
         lastDown = max(lastDown ?? instant, instant)
     }
 
-    /// Records a new connection; `timeout` is the session timeout that the server agreed to this time.
+    /// Records a new connection. `timeout` is the session timeout that was negotiated for it.
     package mutating func connected(timeout: Duration) {
-        // The last request of the previous connection was made before this handshake, too.
+        // The last request on the previous connection also precedes this handshake, so it can raise the floor.
         let last = activities.last?.start
         floor = later(later(floor, lastDown), last)
-        spans = Spans(timeout, configuration, rules)
+        intervals = Intervals(timeout, configuration, rules)
         if timeout < self.timeout {
-            validUntil = base.map { min(validUntil ?? $0, $0.advanced(by: spans.lifetime)) }
-            confirmedUntil = confirmedBase.map { min(confirmedUntil ?? $0, $0.advanced(by: spans.lifetime)) }
+            validUntil = base.map { min(validUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
+            confirmedUntil = confirmedBase.map { min(confirmedUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
         }
         self.timeout = timeout
         activities = []
@@ -154,64 +164,68 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         isConnected = true
     }
 
-    /// Records the loss of the connection. The next handshake may have begun already, so this says nothing about when
-    /// that happens.
+    /// Records that the connection was lost. The next handshake may already have started, so this does not establish a
+    /// lower bound for its time.
     package mutating func disconnected() {
         isConnected = false
     }
 
-    /// Records that a request of this connection was answered, with success or not.
+    /// Records a response on the current connection, whether or not the request succeeded.
     ///
     /// - Parameters:
-    ///   - start: an instant before the request was sent.
-    ///   - end: an instant after the answer arrived.
-    ///   - isProof: whether the request was a write that succeeded.
-    ///   - least: how much of the lease a new grant needs. Zero while something is held, which relies on the stronger
-    ///     evidence for as long as there is some. If less than this is left, the answer may extend the lease by
-    ///     provisional evidence. Without this parameter, a session that wrote something half a timeout ago would have
-    ///     to wait for a second proof, while one whose lease has run out would need only a single proof.
+    ///   - start: An instant before the request was sent.
+    ///   - end: An instant after the response arrived.
+    ///   - isQuorumWrite: Whether the request was a write that succeeded.
+    ///   - minimumRemaining: The remaining lease time that a new grant requires. If less remains, the response may
+    ///     extend the lease provisionally. Without this, a session that last wrote half a timeout ago would have to
+    ///     wait for a second quorum write, while a session whose lease had expired would need only one. Pass zero while
+    ///     a grant is held, so that the holder relies on the confirmed lease for as long as it lasts.
     package mutating func answered(
         from start: Instant, to end: Instant, isProof: Bool, least: Duration = .zero
     ) {
         guard isConnected, start <= end else { return }
         let start = rules.countsFromTheStart ? start : end
-        if isProof || !rules.provesByWritesOnly { prove(start, end, least) }
-        Self.keep(Answered(start: start, end: end), in: &activities, for: timeout, grain: spans.grain)
+        if isProof || !rules.provesByWritesOnly { recordQuorumWrite(start, end, least) }
+        Self.keep(Answered(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
     }
 
-    private mutating func prove(_ start: Instant, _ end: Instant, _ least: Duration) {
-        defer { Self.keep(Answered(start: start, end: end), in: &proofs, for: timeout, grain: spans.grain) }
+    private mutating func recordQuorumWrite(_ start: Instant, _ end: Instant, _ minimumRemaining: Duration) {
+        defer {
+            Self.keep(Answered(start: start, end: end), in: &proofs, for: timeout, resolution: intervals.resolution)
+        }
         let latestEnd = start.rewound(by: proofSpacing)
         let first = proofs.last { $0.end <= latestEnd }
-        let proven = rules.confirmsByTwoProofs ? first?.start : start
-        if let confirmed = latest(endedBy: proven?.rewound(by: relayAllowance)) {
+        let verifiedStart = rules.confirmsByTwoProofs ? first?.start : start
+        if let confirmed = latest(endedBy: verifiedStart?.rewound(by: relayAllowance)) {
             confirmedBase = max(confirmedBase ?? confirmed, confirmed)
-            confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: spans.lifetime))
-            believe(confirmed)
+            confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: intervals.lifetime))
+            extendLease(confirmed)
         }
-        // A lease that can be confirmed and has enough time left is not extended by weaker evidence.
-        let isOfUse = validUntil.map { $0 > end.advanced(by: least) } ?? false
-        guard first == nil || !isOfUse, isLively(before: start) else { return }
-        if let provisional = latest(endedBy: start.rewound(by: spans.provisionalAllowance)) { believe(provisional) }
+        // Do not extend a lease provisionally if it can be confirmed and has enough time left.
+        let hasEnoughTime = validUntil.map { $0 > end.advanced(by: minimumRemaining) } ?? false
+        guard first == nil || !hasEnoughTime, wasRecentlyActive(before: start) else { return }
+        if let provisional = latest(endedBy: start.rewound(by: intervals.provisionalAllowance)) {
+            extendLease(provisional)
+        }
     }
 
-    /// Returns whether anything was answered in the half of a session timeout before `start`. After a longer silence,
-    /// the leader may be about to end the session.
-    private func isLively(before start: Instant) -> Bool {
-        let recently = start.rewound(by: spans.half)
+    /// Returns whether there was a response or a handshake in the half session timeout before `start`. After a longer
+    /// gap, the leader may be about to expire the session.
+    private func wasRecentlyActive(before start: Instant) -> Bool {
+        let recently = start.rewound(by: intervals.half)
         return activities.last.map { $0.end >= recently } ?? false || floor.map { $0 >= recently } ?? false
     }
 
-    /// Returns the latest instant from which the session is known to have its whole timeout, judging by what was
-    /// answered by `end`.
+    /// Returns the latest instant from which the session is known to have its full timeout, based on the responses that
+    /// had arrived by `end`.
     private func latest(endedBy end: Instant?) -> Instant? {
-        let answer = end.flatMap { end in activities.last { $0.end <= end } }
-        return later(floor, answer?.start)
+        let response = end.flatMap { end in activities.last { $0.end <= end } }
+        return later(floor, response?.start)
     }
 
-    private mutating func believe(_ base: Instant) {
+    private mutating func extendLease(_ base: Instant) {
         self.base = max(self.base ?? base, base)
-        let until = base.advanced(by: spans.lifetime)
+        let until = base.advanced(by: intervals.lifetime)
         validUntil = max(validUntil ?? until, until)
     }
 
@@ -220,21 +234,21 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         return max(one, other)
     }
 
-    /// Adds an answer to those that are kept. To limit their number, drops answers that are too old or too close
-    /// together. That may make the lease shorter, but never longer.
+    /// Appends a response to a history. To bound the history's size, drops entries that are too old or too close
+    /// together, which can shorten the lease but never lengthen it.
     ///
-    /// This is a static method, since an instance method would need a copy of the clock, including the list that is
-    /// about to change.
+    /// This method is static because an instance method would require a copy of the clock, including the array that is
+    /// about to be modified.
     private static func keep(
-        _ answer: Answered, in answers: inout [Answered], for timeout: Duration, grain: Duration
+        _ response: Answered, in history: inout [Answered], for timeout: Duration, resolution: Duration
     ) {
-        let horizon = answer.end.rewound(by: timeout)
-        // The latest of the answers that are too old is kept, since there may be none between it and the new one.
-        while answers.count > 1, answers[1].end < horizon { answers.removeFirst() }
-        if answers.count > 1, answers[answers.count - 2].end.duration(to: answer.end) < grain {
-            answers.removeLast()
+        let horizon = response.end.rewound(by: timeout)
+        // Keep the most recent of the expired entries, because there may be no other entry between it and the new one.
+        while history.count > 1, history[1].end < horizon { history.removeFirst() }
+        if history.count > 1, history[history.count - 2].end.duration(to: response.end) < resolution {
+            history.removeLast()
         }
-        answers.append(answer)
+        history.append(response)
     }
 }
 

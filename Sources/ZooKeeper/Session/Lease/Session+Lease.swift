@@ -1,31 +1,33 @@
 import Locking
 
-/// Maintains the session's lease: makes requests often enough to give ``LeaseClock`` its evidence, and tells the
-/// holders when the lease ends.
+/// Renews the session's lease by sending requests often enough for ``LeaseClock`` to extend it, and notifies holders
+/// when the lease ends.
 ///
-/// All of this runs on the timer thread and never on Swift's cooperative pool, which may be busy with the very tasks
-/// that have to be stopped.
+/// Renewal runs on the timer thread, never on Swift's cooperative pool, because the pool may be occupied by the tasks
+/// that need to be stopped.
 extension Session {
-    /// The largest number of `check` operations in a proof, which is a single transaction that a quorum has to agree
-    /// to.
-    private static var largestProof: Int { 32 }
+    /// The maximum number of `check` operations in a heartbeat. A heartbeat is a single transaction that a quorum must
+    /// commit.
+    private static var maximumChecksPerHeartbeat: Int { 32 }
 
     package var standing: Standing { core.withLock { $0.lease.standing } }
 
-    /// Returns the instant until which the session is guaranteed to exist; `nil` if nothing has proven it yet.
+    /// Returns the instant until which the session is guaranteed to exist, or `nil` if no quorum write has established
+    /// that yet.
     ///
-    /// - Parameter confirmed: Whether only a confirmed lease counts; see ``LeaseClock``.
+    /// - Parameter confirmed: Whether to consider only the confirmed lease; see ``LeaseClock``.
     package func validUntil(confirmed: Bool) -> Uptime? { core.withLock { $0.lease.validUntil(confirmed: confirmed) } }
 
-    /// Makes the session prove regularly that it exists, and that `node` does.
+    /// Starts sending periodic heartbeats, which verify that both the session and `node` still exist.
     ///
-    /// The proofs are frequent enough to keep the lease valid for as long as there is a connection: about six writes
-    /// per session timeout.
+    /// Heartbeats are frequent enough to keep the lease valid while the session is connected: about six writes per
+    /// session timeout.
     ///
     /// - Parameters:
-    ///   - confirmed: Whether only a confirmed lease counts for the grant.
-    ///   - onEnd: For a znode that holds a grant: called at most once, either when only the stop margin of the lease is
-    ///     left or when the znode turns out to be gone. Runs on the timer thread or on the event loop's.
+    ///   - confirmed: Whether the grant requires a confirmed lease.
+    ///   - onEnd: The handler for a znode that holds a grant. It is called at most once, when only the stop margin of
+    ///     the lease remains or when the znode is found to have been deleted. It runs on the timer thread or the event
+    ///     loop's thread.
     package func keepProven(
         _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (ProofEnd) -> Void)?
     ) -> ProvenNodeID {
@@ -37,13 +39,13 @@ extension Session {
     }
 
     package func stopProving(_ id: ProvenNodeID) {
-        let provenNode = core.withLock { $0.lease.remove(id) }
-        _ = provenNode
+        let monitoredNode = core.withLock { $0.lease.remove(id) }
+        _ = monitoredNode
     }
 
     // MARK: The timer
 
-    /// Sets the timer for the next request, check or end of a lease.
+    /// Schedules the timer for the next renewal request, connection check or lease deadline, whichever is due first.
     func armUpkeep(_ core: inout Core) {
         if case .ended = core.link { return }
         let now = Uptime.now
@@ -58,81 +60,81 @@ extension Session {
         }
         core.lease.timersSet += 1
         let number = core.lease.timersSet
-        let id = TimerThread.shared.schedule(at: due.instant) { [weak self] in self?.upkeep(number) }
+        let id = TimerThread.shared.schedule(at: due.instant) { [weak self] in self?.renewLease(number) }
         core.lease.timer = (id, due, number)
     }
 
-    private enum Question {
+    private enum RenewalRequest {
         case read
-        /// `unreadable`: a znode to ask for by itself.
-        case prove([(id: ProvenNodeID, node: NodePath)], unreadable: (id: ProvenNodeID, node: NodePath)?)
+        /// Sends a heartbeat for these znodes. `unreadable` is a znode that must be checked in a separate request.
+        case heartbeat([(id: ProvenNodeID, node: NodePath)], unreadable: (id: ProvenNodeID, node: NodePath)?)
     }
 
-    /// - Parameter timer: The number of the timer that is due. One that was replaced while it began does nothing, since
-    ///   it would set another timer beside the one that has replaced it.
-    private func upkeep(_ timer: UInt64) {
-        // Taken before the check, so that a handshake that begins after the check also begins after this instant. But
-        // the C client sends its handshake just before it changes its state, and may be suspended in between. So a
-        // check counts only if the next one finds no connection either.
+    /// - Parameter timer: The number of the timer that fired. A timer that was replaced just as it fired does nothing,
+    ///   because it would otherwise schedule a second timer alongside its replacement.
+    private func renewLease(_ timer: UInt64) {
+        // Read the clock before checking the connection, so that any handshake that starts after the check also starts
+        // after `now`. However, the C client sends its handshake just before it updates its state, and its thread may
+        // be preempted in between. A check therefore counts only if the next check also finds no connection.
         let now = Uptime.now
         let hasNoConnection = carrier.hasNoConnection
-        let (ended, question) = core.withLock { core -> ([@Sendable (ProofEnd) -> Void], Question?) in
+        let (ended, request) = core.withLock { core -> ([@Sendable (ProofEnd) -> Void], RenewalRequest?) in
             guard core.lease.timer?.number == timer else { return ([], nil) }
             core.lease.timer = nil
             if hasNoConnection, let last = core.lease.lastDown { core.lease.clock.sawNoConnection(at: last) }
             core.lease.lastDown = hasNoConnection ? now : nil
             let ended = core.lease.endHoldings(at: now)
-            let question = core.link == .connected ? self.question(at: now, &core) : nil
+            let request = core.link == .connected ? nextRenewalRequest(at: now, &core) : nil
             armUpkeep(&core)
-            return (ended, question)
+            return (ended, request)
         }
         for onEnd in ended { onEnd(.leaseEnded) }
-        switch question {
+        switch request {
         case .read: submit(.exists(.root, watch: nil), deadline: .now + timeout) { _ in }
-        case .prove(let provenNodes, let unreadable):
-            prove(provenNodes)
-            if let unreadable { look(for: unreadable) }
+        case .heartbeat(let nodes, let unreadable):
+            sendHeartbeat(for: nodes)
+            if let unreadable { checkExistence(of: unreadable) }
         case nil: break
         }
     }
 
-    private func question(at now: Uptime, _ core: inout Core) -> Question? {
+    private func nextRenewalRequest(at now: Uptime, _ core: inout Core) -> RenewalRequest? {
         if let due = core.lease.nextQuestion, due > now { return nil }
         guard core.lease.beginQuestion(at: now) else { return .read }
-        var provenNodes: [(id: ProvenNodeID, node: NodePath)] = []
+        var readable: [(id: ProvenNodeID, node: NodePath)] = []
         var unreadable: [(id: ProvenNodeID, node: NodePath)] = []
-        core.lease.provenNodes.forEach { key, provenNode in
-            let entry = (ProvenNodeID(key: key), provenNode.node)
-            if provenNode.isReadable { provenNodes.append(entry) } else { unreadable.append(entry) }
+        core.lease.provenNodes.forEach { key, monitoredNode in
+            let entry = (ProvenNodeID(key: key), monitoredNode.node)
+            if monitoredNode.isReadable { readable.append(entry) } else { unreadable.append(entry) }
         }
-        let first = provenNodes.isEmpty ? 0 : core.lease.nextProvenNode % provenNodes.count
-        let part = (provenNodes[first...] + provenNodes[..<first]).prefix(Self.largestProof)
+        let first = readable.isEmpty ? 0 : core.lease.nextProvenNode % readable.count
+        let part = (readable[first...] + readable[..<first]).prefix(Self.maximumChecksPerHeartbeat)
         core.lease.nextProvenNode = first + part.count
-        guard !unreadable.isEmpty else { return .prove(Array(part), unreadable: nil) }
+        guard !unreadable.isEmpty else { return .heartbeat(Array(part), unreadable: nil) }
         core.lease.lastUnreadableNode = (core.lease.lastUnreadableNode + 1) % unreadable.count
-        return .prove(Array(part), unreadable: unreadable[core.lease.lastUnreadableNode])
+        return .heartbeat(Array(part), unreadable: unreadable[core.lease.lastUnreadableNode])
     }
 
-    /// Finds out whether a znode is gone that no watch tells of, since this client may not read it.
-    private func look(for provenNode: (id: ProvenNodeID, node: NodePath)) {
-        submit(.commit([.check(provenNode.node, version: nil)]), deadline: .now + timeout) { [weak self] result in
+    /// Checks whether a znode has been deleted when the client lacks permission to read it, and so cannot watch it.
+    private func checkExistence(of monitoredNode: (id: ProvenNodeID, node: NodePath)) {
+        submit(.commit([.check(monitoredNode.node, version: nil)]), deadline: .now + timeout) { [weak self] result in
             guard let self, case .failure(let failure) = result, failure.code == .noNode else { return }
-            core.withLock { $0.lease.remove(provenNode.id) }?.onEnd?(.nodeIsGone)
+            core.withLock { $0.lease.remove(monitoredNode.id) }?.onEnd?(.nodeIsGone)
         }
     }
 
-    private func prove(_ provenNodes: [(id: ProvenNodeID, node: NodePath)]) {
-        // If this client may read none of the znodes, a check of their parent at least proves that the session exists.
-        // Every contender may read the parent.
-        let nodes = provenNodes.isEmpty ? [core.withLock(\.lease.someParent)] : provenNodes.map(\.node)
+    private func sendHeartbeat(for monitored: [(id: ProvenNodeID, node: NodePath)]) {
+        // If the client cannot read any of the znodes, check a parent instead, which at least verifies that the session
+        // exists. Every contender has permission to read the parent.
+        let nodes = monitored.isEmpty ? [core.withLock(\.lease.someParent)] : monitored.map(\.node)
         submit(.commit(nodes.map { .check($0, version: nil) }), deadline: .now + timeout) { [weak self] result in
-            self?.proved(provenNodes, result)
+            self?.handleHeartbeatResult(monitored, result)
         }
     }
 
-    private func proved(_ provenNodes: [(id: ProvenNodeID, node: NodePath)], _ result: RequestResult) {
-        var rest = provenNodes
-        let (gone, goesOn) = core.withLock { core -> (ProvenNode?, Bool) in
+    private func handleHeartbeatResult(_ monitored: [(id: ProvenNodeID, node: NodePath)], _ result: RequestResult) {
+        var rest = monitored
+        let (deleted, shouldRetry) = core.withLock { core -> (ProvenNode?, Bool) in
             core.lease.isProofUnderway = false
             guard case .failure(let failure) = result, failure.code == .noNode || failure.code == .notAuthorized,
                 let index = failure.failedOperation, rest.indices.contains(index)
@@ -141,21 +143,21 @@ extension Session {
                 return (nil, false)
             }
             let id = rest.remove(at: index).id
-            let isThere = failure.code == .notAuthorized
-            if isThere { core.lease.provenNodes[id.key]?.isReadable = false }
-            let gone = isThere ? nil : core.lease.remove(id)
-            // The other znodes still have to be proven, without delay, and so has the session for those that this client
-            // may not read.
+            let exists = failure.code == .notAuthorized
+            if exists { core.lease.provenNodes[id.key]?.isReadable = false }
+            let deleted = exists ? nil : core.lease.remove(id)
+            // Send another heartbeat immediately. The other znodes are still unverified, and the znodes that the client
+            // cannot read still need the session to be verified.
             core.lease.isProofUnderway = core.lease.provenNodes.count > 0
-            return (gone, core.lease.isProofUnderway)
+            return (deleted, core.lease.isProofUnderway)
         }
-        gone?.onEnd?(.nodeIsGone)
-        if goesOn { prove(rest) }
+        deleted?.onEnd?(.nodeIsGone)
+        if shouldRetry { sendHeartbeat(for: rest) }
     }
 }
 
 extension ZooKeeperError.Code {
-    /// Whether the code is the answer of a server, rather than the client's report that there was none.
+    /// Whether the code comes from a server's response, as opposed to the client reporting that no response arrived.
     var isAnswer: Bool {
         switch self {
         case .noNode, .nodeExists, .badVersion, .notEmpty, .notAuthorized, .noChildrenForEphemerals: true

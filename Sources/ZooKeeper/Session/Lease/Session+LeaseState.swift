@@ -1,16 +1,15 @@
-/// The state of the session's lease: what it is proven by, when it ends, and when something is due. All values are
-/// protected by the session's lock.
+/// The state of the session's lease: the znodes that heartbeats check, when the lease ends, and when the next request
+/// is due. The session's mutex protects all of these values.
 extension Session {
-    /// How many requests maintain the lease in each session timeout, once it is fresh.
+    /// The number of renewal requests per session timeout once the lease is fresh.
     package static var upkeepsPerTimeout: Int { 6 }
 
     package struct LeaseSettings: Sendable {
         package var clock = LeaseClock<Uptime>.Configuration()
-        /// How long before the end of the lease its holders are told to stop; `nil` for a twentieth of the session
-        /// timeout.
+        /// How long before the lease ends its holders are notified to stop. `nil` means 1/20 of the session timeout.
         package var stopMargin: Duration?
-        /// How much of the lease a holder needs to begin anything, if that is more than the stop margin; at most a third
-        /// of the session timeout.
+        /// The remaining lease time that a holder needs to start work, if that exceeds the stop margin. It is capped at
+        /// 1/3 of the session timeout.
         package var leastForHolder = Duration.zero
 
         package init() {}
@@ -18,32 +17,33 @@ extension Session {
 
     /// How long the session's lease is valid, and how much of it a new grant needs.
     package struct Standing: Hashable, Sendable {
-        /// The instant until which the session is guaranteed to exist; `nil` if nothing has proven it yet.
+        /// The instant until which the session is guaranteed to exist, or `nil` if no quorum write has established that
+        /// yet.
         package var validUntil: Uptime?
-        /// The instant until which two proofs confirm the lease.
+        /// The end of the confirmed lease, which is backed by two quorum writes.
         package var confirmedUntil: Uptime?
-        /// How much of the lease has to be left for a new grant.
+        /// The remaining lease time that a new grant requires.
         package var least: Duration
 
-        /// Returns whether enough of the lease is left for a new grant. If not, the lease has to be extended first.
+        /// Returns whether enough lease time remains for a new grant. If not, the lease must be extended first.
         ///
-        /// - Parameter confirmed: Whether all of the lease has to be confirmed. A confirmed part of a provisional lease
-        ///   may be so short that one late proof ends it.
+        /// - Parameter confirmed: Whether the entire lease must be confirmed. The confirmed part of a provisional lease
+        ///   can be so short that a single late heartbeat would let it expire.
         package func isValid(at now: Uptime, confirmed: Bool = false) -> Bool {
             guard let until = validUntil, !confirmed || confirmedUntil == until else { return false }
             return now + least < until
         }
     }
 
-    /// A znode whose existence the session keeps proving, because it holds a grant or is next in line for one.
+    /// A znode that the session checks in its heartbeats, because it holds a grant or is next in line for one.
     struct ProvenNode {
         var node: NodePath
-        /// Whether the ACL allows this client to read the znode. If not, no proof can contain it, since its check would
-        /// fail; but the way in which a check fails tells whether the znode exists.
+        /// Whether the ACL allows this client to read the znode. A heartbeat cannot include an unreadable znode,
+        /// because its check would fail. The error code of a separate check still shows whether the znode exists.
         var isReadable = true
         /// Whether the grant ends with the confirmed lease, even if a provisional one lasts longer.
         var needsConfirmedLease = false
-        /// Called when the grant ends; `nil` if the znode does not hold one yet.
+        /// Called when the grant ends. This is `nil` if the znode does not hold a grant yet.
         var onEnd: (@Sendable (ProofEnd) -> Void)?
     }
 
@@ -54,25 +54,27 @@ extension Session {
 
     package struct ProvenNodeID: Hashable, Sendable { let key: UInt64 }
 
-    /// Values derived from the session timeout. They are computed once for each connection, since each event of each
-    /// contender needs them.
+    /// Intervals derived from the session timeout. They are computed once per connection, because every contender needs
+    /// them for every event.
     struct Pace {
-        /// How long before the end of the lease its holders are told to stop. It is at most a quarter of the session
-        /// timeout that the servers agreed to, which may be much shorter than the requested one. With a larger margin,
-        /// no lease would ever be long enough for a grant.
+        /// How long before the lease ends its holders are notified to stop. It is capped at 1/4 of the negotiated
+        /// session timeout, which may be much shorter than the requested timeout. With a larger margin, no lease would
+        /// ever be long enough for a grant.
         let stopMargin: Duration
-        /// How much of the lease a new grant needs: the stop margin, and the time for two proofs that extend the lease.
+        /// The remaining lease time that a new grant requires: the stop margin, plus time for the two quorum writes
+        /// that extend the lease.
         let least: Duration
-        /// The time between two requests that maintain the lease.
+        /// The interval between renewal requests.
         let period: Duration
-        /// The time between a proof and the one that confirms it: a little more than ``LeaseClock/proofSpacing``.
+        /// The interval between a quorum write and the heartbeat that confirms it, which is slightly longer than
+        /// ``LeaseClock/writeSpacing``.
         let confirmation: Duration
-        /// The longest standstill of the servers that a lease is meant to survive.
+        /// The longest server pause that a lease is designed to survive.
         let standstill: Duration
-        /// The shortest time from the answer to the latest proof to the end of a lease that counts as fresh: the time
-        /// until the next proof, a standstill, and the default stop margin.
+        /// The time that must remain after the response to the latest quorum write for the lease to count as fresh. It
+        /// covers the interval until the next heartbeat, a server pause, and the default stop margin.
         let freshness: Duration
-        /// The time between two checks of whether there is a connection.
+        /// The interval between checks of the connection state while the session is disconnected.
         let lookout: Duration
 
         init(_ clock: LeaseClock<Uptime>, _ settings: LeaseSettings) {
@@ -87,27 +89,27 @@ extension Session {
         }
     }
 
-    /// The state of the lease, protected by the session's lock.
+    /// The state of lease renewal, protected by the session's mutex.
     struct Upkeep {
         private(set) var pace: Pace
         var clock: LeaseClock<Uptime>
         let settings: LeaseSettings
         var provenNodes = SlotArray<ProvenNode>()
-        /// The number of proven nodes by which something is held.
+        /// The number of monitored znodes that hold a grant.
         var holdings = 0
-        /// The number of those that need a confirmed lease.
-        private var confirmedHoldings = 0
+        /// The number of grants that require a confirmed lease.
+        private var confirmedGrantCount = 0
         var timer: (id: TimerThread.ID, due: Uptime, number: UInt64)?
         var timersSet: UInt64 = 0
         var lastQuestion: Uptime?
-        /// When the last request that was meant as a proof was made.
+        /// When the most recent heartbeat was requested.
         var lastProof: Uptime?
-        /// The time of the last check if it found no connection; otherwise `nil`.
+        /// The time of the most recent connection check if it found no connection, or `nil` otherwise.
         var lastDown: Uptime?
         var isProofUnderway = false
-        /// The node at which the next proof continues, if there are too many for one proof.
+        /// The index of the znode at which the next heartbeat starts, when there are too many znodes for one heartbeat.
         var nextProvenNode = 0
-        /// The znode that was looked for last, of those that this client may not read.
+        /// The index of the unreadable znode that was checked most recently.
         var lastUnreadableNode = 0
 
         init(_ settings: LeaseSettings, timeout: Duration) {
@@ -121,11 +123,12 @@ extension Session {
             pace = Pace(clock, settings)
         }
 
-        /// Records an answer; see ``LeaseClock/answered(from:to:isProof:least:)``. While nothing is held, enough of the
-        /// lease has to be left for a grant that begins at any time until the next proof confirms this one.
+        /// Records a response; see ``LeaseClock/recordResponse(from:to:isQuorumWrite:minimumRemaining:)``. While the
+        /// session holds no grants, the lease must stay long enough for a grant that starts at any time before the next
+        /// quorum write confirms this one.
         mutating func answered(from start: Uptime, to end: Uptime, isProof: Bool) {
-            let least = holdings > 0 ? .zero : pace.least + pace.confirmation
-            clock.answered(from: start, to: end, isProof: isProof, least: least)
+            let minimum = holdings > 0 ? .zero : pace.least + pace.confirmation
+            clock.answered(from: start, to: end, isProof: isProof, least: minimum)
         }
 
         var standing: Standing {
@@ -138,41 +141,41 @@ extension Session {
             return parent ?? .root
         }
 
-        /// Whether the lease has been extended as far as it can be. Each proof confirms the one before it, so the next
-        /// one may take as long to follow as the last one did.
+        /// Whether the lease has been extended as far as possible. Each quorum write confirms the previous one, so
+        /// heartbeats can then continue at the same interval.
         var isFresh: Bool {
             guard let until = clock.confirmedUntil, until == clock.validUntil, let last = clock.proofs.last else {
                 return false
             }
-            // After a reconnect, the lease is not extended beyond what the handshake gives before two proofs follow on
-            // an answer of that connection. With the usual pause between them, a holder with a large stop margin would
-            // lose it.
+            // After a reconnect, the lease is measured from the handshake until a response on the new connection has
+            // been followed by two quorum writes. If those were sent at the usual interval, a holder with a large stop
+            // margin would lose its lease.
             if let base = clock.base, let floor = clock.floor, base <= floor { return false }
-            // A proof that was held up leaves less time than its start suggests.
+            // Measure from the response, because a delayed write leaves less time than its start suggests.
             return until - last.end > pace.freshness
         }
 
-        /// When the next request that maintains the lease is due; `nil` for at once.
+        /// When the next renewal request is due, or `nil` if it is due immediately.
         var nextQuestion: Uptime? {
             guard provenNodes.count > 0 else { return lastQuestion.map { $0 + pace.period } }
             if isFresh, let lastProof { return lastProof + pace.period }
-            // Reads in between prove nothing. The lease is confirmed by a proof that comes some time after the last
-            // one, which may have been any write, such as the creation of an entry.
+            // Reads cannot confirm the lease. That takes a heartbeat sent some time after the previous quorum write,
+            // which may have been any write, such as the creation of a contender's znode.
             guard let end = clock.proofs.last?.end else { return lastProof.map { $0 + pace.confirmation } }
             let due = max(lastProof ?? end, end) + pace.confirmation
-            // A write that came too soon to confirm the one ahead of it must not use up the time that a holder has left.
-            // That includes the time for a standstill, unless a proof has been made since: slow servers would get
-            // twice as many.
+            // A write that came too early to confirm its predecessor must not postpone the heartbeat until a holder
+            // runs out of time. Also reserve time for a server pause, unless a heartbeat has been sent since the first
+            // unconfirmed write. Without that exception, slow servers would receive twice as many heartbeats.
             guard let deadline, let first = clock.firstUnconfirmedProof?.end else { return due }
-            let hasProvenSince = lastProof.map { $0 > first } ?? false
-            let reserve = pace.confirmation + (hasProvenSince ? .zero : pace.standstill)
+            let hasSentHeartbeatSince = lastProof.map { $0 > first } ?? false
+            let reserve = pace.confirmation + (hasSentHeartbeatSince ? .zero : pace.standstill)
             guard deadline < due + reserve else { return due }
             return max(lastProof ?? first, first) + pace.confirmation
         }
 
-        /// Records that the request which was due is made.
+        /// Records that the renewal request that was due is being sent.
         ///
-        /// - Returns: Whether it is a proof, rather than a read.
+        /// - Returns: `true` if the request should be a heartbeat, or `false` if it should be a read.
         mutating func beginQuestion(at now: Uptime) -> Bool {
             lastQuestion = now
             guard provenNodes.count > 0 else { return false }
@@ -181,8 +184,8 @@ extension Session {
             return !isProofUnderway
         }
 
-        /// When the first holder has to be told to stop.
-        var deadline: Uptime? { holdings > 0 ? deadline(confirmed: confirmedHoldings > 0) : nil }
+        /// When the first holder must be notified to stop.
+        var deadline: Uptime? { holdings > 0 ? deadline(confirmed: confirmedGrantCount > 0) : nil }
 
         private func deadline(confirmed: Bool) -> Uptime? {
             validUntil(confirmed: confirmed).map { $0 - pace.stopMargin }
@@ -190,35 +193,35 @@ extension Session {
 
         func validUntil(confirmed: Bool) -> Uptime? { confirmed ? clock.confirmedUntil : clock.validUntil }
 
-        mutating func add(_ provenNode: ProvenNode) -> ProvenNodeID {
-            count(provenNode, as: 1)
-            return ProvenNodeID(key: provenNodes.insert(provenNode))
+        mutating func add(_ monitoredNode: ProvenNode) -> ProvenNodeID {
+            count(monitoredNode, as: 1)
+            return ProvenNodeID(key: provenNodes.insert(monitoredNode))
         }
 
         mutating func remove(_ id: ProvenNodeID) -> ProvenNode? {
-            let provenNode = provenNodes.remove(id.key)
-            if let provenNode { count(provenNode, as: -1) }
-            return provenNode
+            let monitoredNode = provenNodes.remove(id.key)
+            if let monitoredNode { count(monitoredNode, as: -1) }
+            return monitoredNode
         }
 
-        private mutating func count(_ provenNode: ProvenNode, as change: Int) {
-            guard provenNode.onEnd != nil else { return }
+        private mutating func count(_ monitoredNode: ProvenNode, as change: Int) {
+            guard monitoredNode.onEnd != nil else { return }
             holdings += change
-            if provenNode.needsConfirmedLease { confirmedHoldings += change }
+            if monitoredNode.needsConfirmedLease { confirmedGrantCount += change }
         }
 
-        /// Ends the grants whose deadline has come, and returns the handlers to call.
+        /// Ends the grants whose deadline has passed, and returns the handlers to call.
         mutating func endHoldings(at now: Uptime) -> [@Sendable (ProofEnd) -> Void] {
             guard let first = deadline, first <= now else { return [] }
             let endsAll = deadline(confirmed: false).map { $0 <= now } ?? true
             var ended: [@Sendable (ProofEnd) -> Void] = []
-            provenNodes.update { provenNode in
-                guard let onEnd = provenNode.onEnd, endsAll || provenNode.needsConfirmedLease else { return }
+            provenNodes.update { monitoredNode in
+                guard let onEnd = monitoredNode.onEnd, endsAll || monitoredNode.needsConfirmedLease else { return }
                 ended.append(onEnd)
-                provenNode.onEnd = nil
+                monitoredNode.onEnd = nil
             }
             holdings -= ended.count
-            confirmedHoldings = 0
+            confirmedGrantCount = 0
             return ended
         }
     }

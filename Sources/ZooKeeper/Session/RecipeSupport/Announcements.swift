@@ -1,10 +1,9 @@
 import Locking
 
-/// Announcements of changes to znodes among the users of one session, which arrive before the servers report the
-/// changes.
+/// Lets contenders that share a session notify each other of a change to a znode before the servers report it.
 ///
-/// Announcements stay within the session and are not stored. A listener that registers after an announcement learns of
-/// the change from the servers.
+/// Notifications stay within the session and are not stored. A listener that registers too late learns of the change
+/// from the servers instead.
 package final class Announcements: Sendable {
     package struct ListenerID: Hashable, Sendable {
         package let node: String
@@ -17,18 +16,19 @@ package final class Announcements: Sendable {
     }
 
     private struct State {
-        /// The latest listener for each znode. A listener that was replaced learns of the change from the servers.
+        /// The most recently registered listener for each znode. A replaced listener learns of the change from the
+        /// servers instead.
         var listeners: [String: Listener] = [:]
         var last: UInt64 = 0
     }
 
     private let state = Locked(State())
 
-    /// Calls `handler` when the znode is announced.
+    /// Registers `handler` to be called when a change to the znode is announced.
     ///
     /// - Parameters:
-    ///   - node: the name of the znode, which is unique to one contender.
-    ///   - handler: receives `node`.
+    ///   - node: The name of the znode, which is unique to one contender.
+    ///   - handler: The closure to call. It receives `node` as its argument.
     package func listen(to node: String, handler: @escaping @Sendable (String) -> Void) -> ListenerID {
         state.withLock { state in
             state.last += 1
@@ -45,7 +45,7 @@ package final class Announcements: Sendable {
         _ = listener
     }
 
-    /// Calls the listener for this znode, if there is one, on this thread, and removes it.
+    /// Removes the znode's listener, if there is one, and calls it on the current thread.
     package func announce(_ node: String) {
         let listener = state.withLock { $0.listeners.removeValue(forKey: node) }
         listener?.handler(node)

@@ -1,34 +1,35 @@
 import Locking
 
-/// The names of a znode's children from one answer, for all callers that share it.
+/// The child names from one `getChildren` response, shared by all callers that receive that response.
 package final class ChildList: Sendable {
     package let names: [String]
-    private let reading = Locked<(any Sendable)?>(nil)
+    private let cache = Locked<(any Sendable)?>(nil)
 
     package init(_ names: [String]) {
         self.names = names
     }
 
-    /// Returns the result of `read` for the names. The first caller computes it for all that want a value of the same
-    /// type.
+    /// Returns the result of applying `read` to the names. The result is cached, so later callers that request the same
+    /// type reuse it.
     package func read<Value: Sendable>(as read: ([String]) -> Value) -> Value {
-        if let known = reading.withLock({ $0 }) as? Value { return known }
+        if let known = cache.withLock({ $0 }) as? Value { return known }
         let value = read(names)
-        reading.withLock { $0 = value }
+        cache.withLock { $0 = value }
         return value
     }
 }
 
-/// Shares one listing among all callers that ask for the same znode at the same time.
+/// Coalesces concurrent requests for the children of the same znode into one listing.
 ///
-/// A list is as long as its queue. If ten thousand contenders that enter at once each requested their own, the answers
-/// would contain a hundred million names, and would arrive so late that every contender would have to ask again.
+/// A listing contains one name per contender. If 10,000 contenders joined a queue at the same time and each sent its
+/// own request, the responses would contain 100 million names in total, and would arrive so late that every contender
+/// would have to retry.
 extension Session {
     package typealias ListHandler = @Sendable (Result<ChildList, RequestFailure>) -> Void
 
-    /// The callers that wait while a listing is under way, other than those that it was requested for.
+    /// The callers that arrived while a listing was in flight. This excludes the callers for which it was sent.
     struct Listing {
-        /// The callers that accept the answer to the listing that is under way.
+        /// The callers that accept the response to the listing in flight.
         var joined: [ListHandler] = []
         /// The callers that need the next listing.
         var next: [ListHandler] = []
@@ -38,32 +39,33 @@ extension Session {
         }
     }
 
-    /// Lists the children of a znode as they are after this call, and after everything that was submitted before it.
+    /// Lists the children of a znode. The result reflects a state later than this call, and includes the effects of
+    /// every request that was submitted before it.
     ///
-    /// Calls that come while a listing is under way share the next one.
+    /// Calls that arrive while a listing is in flight share the next listing.
     ///
     /// - Parameters:
-    ///   - patience: how long a listing may take.
-    ///   - isJoining: whether a listing that is already under way is good enough. Its list may be as old as the last
-    ///     answer, but it was requested before everything that is submitted after this call.
+    ///   - timeout: The time allowed for each listing.
+    ///   - isJoining: Whether to accept the result of a listing that is already in flight. That result may be as old as
+    ///     the most recent response, but its request precedes every request that is submitted after this call.
     package func list(
-        _ path: NodePath, within patience: Duration, joining isJoining: Bool = false, handler: @escaping ListHandler
+        _ path: NodePath, within timeout: Duration, joining isJoining: Bool = false, handler: @escaping ListHandler
     ) {
-        let isUnderway = core.withLock { core in
+        let isInFlight = core.withLock { core in
             core.listings.change(path) { listing in
                 guard listing?.add(handler, isJoining) == nil else { return true }
                 listing = Listing()
                 return false
             }
         }
-        if !isUnderway { list(path, within: patience, for: handler, and: []) }
+        if !isInFlight { list(path, within: timeout, for: handler, and: []) }
     }
 
-    /// - Parameter others: the other handlers. They are a separate parameter, since there are usually none.
+    /// - Parameter others: Any additional handlers. They are passed separately because there are usually none.
     private func list(
-        _ path: NodePath, within patience: Duration, for first: @escaping ListHandler, and others: [ListHandler]
+        _ path: NodePath, within timeout: Duration, for first: @escaping ListHandler, and others: [ListHandler]
     ) {
-        submit(.children(path, watch: nil), deadline: .now + patience) { [self] result in
+        submit(.children(path, watch: nil), deadline: .now + timeout) { [self] result in
             let listing = core.withLock { core in
                 core.listings.change(path) { known in
                     let listing = known ?? Listing()
@@ -71,9 +73,9 @@ extension Session {
                     return listing
                 }
             }
-            // The next request is made before the handlers run, since they may take a while.
+            // Send the next request before running the handlers, which may be slow.
             if let first = listing.next.first {
-                list(path, within: patience, for: first, and: Array(listing.next.dropFirst()))
+                list(path, within: timeout, for: first, and: Array(listing.next.dropFirst()))
             }
             let list = result.flatMap { reply -> Result<ChildList, RequestFailure> in
                 guard case .children(let names, _) = reply else { return .failure(.unexpectedReply) }
@@ -87,11 +89,12 @@ extension Session {
 }
 
 extension RequestFailure {
-    package static let unexpectedReply = RequestFailure(.internalInconsistency, detail: "an answer of the wrong kind")
+    package static let unexpectedReply = RequestFailure(
+        .internalInconsistency, detail: "the response has an unexpected type")
 }
 
 extension [NodePath: Session.Listing] {
-    /// Changes an entry with a single look-up.
+    /// Modifies an entry with a single dictionary lookup.
     fileprivate mutating func change<Result>(_ path: NodePath, _ body: (inout Session.Listing?) -> Result) -> Result {
         body(&self[path])
     }

@@ -1,13 +1,13 @@
 import Locking
 
-/// Work that can wait for a moment, and by then may not need a request at all.
+/// Defers non-urgent work briefly, because after the delay it may no longer need a request.
 extension Session {
-    /// The longest time for which something is put off.
+    /// The longest time for which work is deferred.
     package static let whileToPutOff = Duration.milliseconds(50)
 
-    /// Runs `body` within 50 ms, on the timer thread, together with everything else that was put off by then.
+    /// Runs `body` on the timer thread within 50 ms, together with all other work that has been deferred by then.
     ///
-    /// One timer serves all of it, so that many calls within a millisecond wake that thread only once.
+    /// All deferred work shares one timer, so a burst of calls wakes the timer thread only once.
     package func putOff(_ body: @escaping @Sendable () -> Void) {
         let isFirst = core.withLock { core in
             core.putOff.append(body)

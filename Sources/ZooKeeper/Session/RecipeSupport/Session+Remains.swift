@@ -1,8 +1,8 @@
 import Locking
 
 extension Session {
-    /// The ephemeral znodes of this session that this client may not delete, by their parents. They stay until the
-    /// session ends, unless somebody else deletes them.
+    /// The names of this session's ephemeral znodes that the client lacks permission to delete, keyed by parent path.
+    /// They remain until the session ends or another client deletes them.
     package var remains: [NodePath: Set<String>] {
         core.withLock { core in if case .ended = core.link { [:] } else { core.remains } }
     }

@@ -1,6 +1,6 @@
 import Locking
 
-/// The queues that this session has lately had to itself; see ``Vacancy``.
+/// Tracks the queues that only this session has used recently; see ``UncontendedFastPath``.
 extension Session {
     struct Vacancies {
         struct Entry {
@@ -12,18 +12,18 @@ extension Session {
         fileprivate var entries: [NodePath: Entry] = [:]
         fileprivate var watched = 0
 
-        /// The largest number of watched parents. Each is a watch that the server and the C client keep until the
-        /// parent changes.
+        /// The maximum number of watched parent znodes. The server and the C client keep each watch until its znode
+        /// changes.
         fileprivate static let maximumWatched = 256
-        /// No parent is watched while the watches of the session, including those of earlier connections, take more
-        /// bytes than this. The rest of the budget is reserved for watches that are indispensable.
+        /// No further parent is watched once the session's watches, including those from earlier connections, reach
+        /// this size in bytes. The rest of the budget is reserved for essential watches.
         static let watchBudget = WatchTable.byteBudget / 4
         fileprivate static let maximumCount = 1024
-        /// How long a vacancy is remembered. A contender that returns later would save the servers next to nothing, and
-        /// others have had time to enter.
-        fileprivate static let memory = Duration.milliseconds(200)
+        /// How long the fast path remains available after the session leaves a queue. For a contender that returns
+        /// later, it would save the servers almost nothing, and other clients have had time to join the queue.
+        fileprivate static let maximumIdleTime = Duration.milliseconds(200)
 
-        /// - Returns: the watches to forget.
+        /// Records that the connection was lost, and returns the watches to unsubscribe from.
         mutating func disconnected() -> [WatchID] {
             let watches = entries.values.compactMap(\.watch)
             for path in entries.keys {
@@ -34,10 +34,10 @@ extension Session {
             return watches
         }
 
-        /// Returns the place of the queue's entry if the next contender there will probably not need a listing.
-        fileprivate func promising(_ path: NodePath) -> Dictionary<NodePath, Entry>.Index? {
+        /// Returns the index of the queue's entry if the next contender in that queue is unlikely to need a listing.
+        fileprivate func indexIfLikelyEmpty(_ path: NodePath) -> Dictionary<NodePath, Entry>.Index? {
             guard let index = entries.index(forKey: path), entries.values[index].vacancy.isPromising,
-                let lastLeft = entries.values[index].lastLeft, .now - lastLeft < Self.memory
+                let lastLeft = entries.values[index].lastLeft, .now - lastLeft < Self.maximumIdleTime
             else { return nil }
             return index
         }
@@ -50,34 +50,35 @@ extension Session {
         }
     }
 
-    /// Returns whether to create an entry without the usual listing, because the entry will probably be first in the
-    /// queue.
+    /// Returns whether to create a contender's znode without the usual listing, because it will probably be first in
+    /// the queue.
     package func countsOnVacancy(at path: NodePath) -> Bool {
         core.withLock { core in
-            guard let index = core.vacancies.promising(path) else { return false }
+            guard let index = core.vacancies.indexIfLikelyEmpty(path) else { return false }
             return core.vacancies.entries.values[index].vacancy.countOnIt()
         }
     }
 
-    /// Returns the same for several queues that are entered together: `true` only if that is probable in all of them.
+    /// Returns whether to skip the listings for several queues that are joined together. The result is `true` only if
+    /// every queue is likely to be empty.
     package func countsOnVacancy(atAll paths: [NodePath]) -> Bool {
         core.withLock { core in
-            let indices = paths.compactMap { core.vacancies.promising($0) }
+            let indices = paths.compactMap { core.vacancies.indexIfLikelyEmpty($0) }
             guard indices.count == paths.count else { return false }
             for index in indices { _ = core.vacancies.entries.values[index].vacancy.countOnIt() }
             return true
         }
     }
 
-    /// Records that this session has created a child of `path` with this number, and perhaps others after it, up to
-    /// `last`. Call this before processing any later answer.
+    /// Records that this session has created a child of `path` with sequence number `number`, and possibly further
+    /// children up to `last`. Call this before processing any later response.
     ///
-    /// - Returns: `true` if nobody is ahead of the child; `false` if that is not known.
+    /// - Returns: `true` if the child is known to be first in the queue, or `false` if its position is unknown.
     package func hasMade(_ number: Int32, last: Int32, at path: NodePath) -> Bool {
         core.withLock { $0.vacancies.change(path) { $0.vacancy.made(number, last: last) } }
     }
 
-    /// Records that the child is about to be deleted, and that nobody was ahead of it.
+    /// Records that the child is about to be deleted and that it was first in the queue.
     package func isLeaving(_ last: Int32, at path: NodePath) {
         core.withLock { core in
             core.vacancies.change(path) { entry in
@@ -87,7 +88,7 @@ extension Session {
         }
     }
 
-    /// Records that the child, which existed until this point, was deleted.
+    /// Records that the child has been deleted and that it existed until that deletion.
     package func hasLeft(_ last: Int32, at path: NodePath, deadline: ContinuousClock.Instant) {
         let attempt = core.withLock { core -> Int? in
             let hasRoom =

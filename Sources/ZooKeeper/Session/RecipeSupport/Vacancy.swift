@@ -1,30 +1,31 @@
-/// What a session knows about a queue that it has lately had to itself: whether its next entry there is the first in
-/// the queue. If it is, the session can save a listing.
+/// Lets a session skip the listing when it rejoins a queue that no other client has used recently, by determining from
+/// the sequence number alone that its new znode is first.
 ///
-/// A znode counts the children that are created in it, and a sequential child gets the count as its number. Suppose
-/// that a child of this session had nobody ahead of it and was deleted, and that the next child that the session
-/// creates there gets the next number. Then nobody has entered between the two, and nobody is ahead of the second one
-/// either. So the answer to its creation tells as much as a listing would.
+/// A parent znode counts the children created under it, and a sequential child receives that count as its sequence
+/// number. Suppose that this session's child was first in the queue and has been deleted, and that the session's next
+/// child receives the next sequence number. No other contender can have joined in between, so the new child is also
+/// first. The create response then provides as much information as a listing would.
 ///
-/// This is true only as long as the parent is the same. A parent that is deleted and created again starts counting
-/// anew, and may happen to have reached that number. So the session watches the parent, from a time when the first
-/// child exists until the second one does. Within one connection, an event of a znode that a client watches is reported
-/// ahead of every answer that shows what came later
+/// This reasoning requires the parent to be the same znode throughout. If the parent is deleted and recreated, its
+/// counter restarts and could reach the expected number by coincidence. The session therefore watches the parent from a
+/// point at which the first child exists until the second child has been created. Within one connection, ZooKeeper
+/// delivers a watch event before any response that reflects a later state
 /// (https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#sc_WatchGuarantees).
 ///
-/// A session that counts on the vacancy and is wrong has to list after all, which costs a round trip. So it counts on
-/// the vacancy only after having been alone often enough.
+/// If the session expects an empty queue and is wrong, it must list the queue after all, which costs an extra round
+/// trip. It therefore uses the fast path only after several consecutive uncontended acquisitions.
 package struct Vacancy: Hashable, Sendable {
-    /// The rules that this relies on. Only the defaults are ever used. The simulation changes one rule at a time, and
-    /// has to notice the consequences.
+    /// Deliberate bugs for mutation testing. Production code always uses the defaults, which enable none of them. The
+    /// simulation enables one bug at a time and must detect the consequences.
     package struct Rules: Hashable, Sendable {
-        /// Whether any parent of this name is accepted, even one that was created again.
+        /// Bug: accepts any parent znode at the same path, even one that was deleted and recreated.
         package var trustsAnyParent = false
-        /// Whether any larger number is accepted, not only the next one.
+        /// Bug: accepts any higher sequence number instead of only the next one.
         package var ignoresGaps = false
-        /// Whether a watch that was set in one connection counts in the next.
+        /// Bug: continues to trust a watch that was set on an earlier connection.
         package var outlivesConnections = false
-        /// How many times in a row the session has to have been alone before it counts on that.
+        /// The number of consecutive uncontended acquisitions required before the fast path is used. This is not a bug;
+        /// the simulation lowers it to reach the fast path sooner.
         package var patience = 8
 
         package init() {}
@@ -43,25 +44,25 @@ package struct Vacancy: Hashable, Sendable {
         }
     }
 
-    private let rules: Rules
+    private let injectedBugs: Rules
     package private(set) var watch = Watch.none
-    /// The number of watches that were requested.
+    /// The number of watches requested so far.
     private var attempts = 0
-    /// A number such that no entry in the queue has this number or a lower one; `nil` if none is known.
+    /// A sequence number up to which, inclusive, the queue is known to have no entries, or `nil` if none is known.
     package private(set) var gone: Int32?
-    /// Whether the parent has been watched since a time when a child with such a number existed.
+    /// Whether the parent has been watched continuously since a child with a number up to `deletedThrough` existed.
     package private(set) var isSure = false
-    /// The number of the last child that this session has created, until it is deleted.
+    /// The sequence number of the child that this session created most recently, or `nil` once it has been deleted.
     package private(set) var latest: Int32?
     package private(set) var isLeaving = false
-    /// How many times in a row nobody has entered between two children of this session.
+    /// The number of consecutive times that no other contender joined between two of this session's children.
     package private(set) var streak = 0
     package private(set) var needed: Int
     package private(set) var isCountedOn = false
 
-    package init(_ rules: Rules = Rules()) {
-        self.rules = rules
-        needed = rules.patience
+    package init(_ injectedBugs: Rules = Rules()) {
+        self.injectedBugs = injectedBugs
+        needed = injectedBugs.patience
     }
 
     package var isWatched: Bool { watch != .none }
@@ -72,51 +73,52 @@ package struct Vacancy: Hashable, Sendable {
         return streak >= needed && (gone != nil && isSure || isLeaving)
     }
 
-    /// Returns whether to count on the next entry being the first.
+    /// Returns whether to use the fast path for the next entry and, if so, records that it is in use.
     package mutating func countOnIt() -> Bool {
         guard isPromising else { return false }
         isCountedOn = true
         return true
     }
 
-    /// Records that the session has created a child with this number, and perhaps others after it, up to `last`.
+    /// Records that the session has created a child with sequence number `number`, and possibly further children up to
+    /// `last`.
     ///
-    /// - Returns: `true` if nobody is ahead of the child; `false` if that is not known.
+    /// - Returns: `true` if the child is known to be first in the queue, or `false` if its position is unknown.
     package mutating func made(_ number: Int32, last: Int32) -> Bool {
-        let follows = gone.map { rules.ignoresGaps ? number > $0 : $0 < .max && number == $0 + 1 } ?? false
-        if follows {
-            streak = min(streak + 1, 4 * Self.longestPatience)
-            // The session has been alone for a long time, so less patience is enough.
-            if streak >= 4 * needed { needed = max(needed / 2, rules.patience) }
+        let isConsecutive = gone.map { injectedBugs.ignoresGaps ? number > $0 : $0 < .max && number == $0 + 1 } ?? false
+        if isConsecutive {
+            streak = min(streak + 1, 4 * Self.maximumRequiredStreak)
+            // The queue has been uncontended for a long time, so lower the threshold again.
+            if streak >= 4 * needed { needed = max(needed / 2, injectedBugs.patience) }
         } else {
-            // Somebody entered just when the session counted on being alone.
-            if isCountedOn { needed = min(needed * 2, Self.longestPatience) }
+            // If another contender joined just when the session expected an empty queue, double the threshold.
+            if isCountedOn { needed = min(needed * 2, Self.maximumRequiredStreak) }
             streak = 0
         }
-        let isFirst = follows && isSure
+        let isFirst = isConsecutive && isSure
         (gone, isSure, latest, isLeaving, isCountedOn) = (nil, false, last, false, false)
         return isFirst
     }
 
-    private static let longestPatience = 1024
+    private static let maximumRequiredStreak = 1024
 
-    /// Records that the session has requested the deletion of the child with this number, and that nobody was ahead of
-    /// it.
+    /// Records that the session has sent a delete request for the child with this sequence number, and that the child
+    /// was first in the queue.
     package mutating func leaving(_ last: Int32) {
         isLeaving = latest == last
     }
 
-    /// Records that the child, which existed until this point, was deleted.
+    /// Records that the child has been deleted and that it existed until that deletion.
     package mutating func left(_ last: Int32) {
         guard latest == last else { return }
         (gone, latest, isLeaving) = (last, nil, false)
-        isSure = rules.trustsAnyParent
+        isSure = injectedBugs.trustsAnyParent
         if case .set = watch { isSure = true }
     }
 
-    // MARK: The parent
+    // MARK: Watching the parent
 
-    /// Returns the number of a new watch, if the parent should be watched from this point on.
+    /// Returns the attempt number for a new watch if the session should start watching the parent, or `nil` otherwise.
     package mutating func wantsWatch() -> Int? {
         guard watch == .none, streak + 1 >= needed else { return nil }
         attempts += 1
@@ -132,18 +134,18 @@ package struct Vacancy: Hashable, Sendable {
     package mutating func watchIsOver(_ attempt: Int) {
         guard watch.attempt == attempt else { return }
         watch = .none
-        forget()
+        reset()
     }
 
-    /// Records the loss of the connection. What happens to the parent from here on may not be reported in time.
+    /// Records that the connection was lost. From now on, changes to the parent may be reported too late.
     package mutating func disconnected() {
-        guard !rules.outlivesConnections else { return }
+        guard !injectedBugs.outlivesConnections else { return }
         watch = .none
-        forget()
+        reset()
     }
 
-    private mutating func forget() {
-        guard !rules.trustsAnyParent else { return }
+    private mutating func reset() {
+        guard !injectedBugs.trustsAnyParent else { return }
         (gone, isSure, isLeaving, streak) = (nil, false, false, 0)
     }
 }
