@@ -6,17 +6,18 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// Batches of claims, and results that are computed once, over connections that lose answers or are slow.
+    /// Tests batch claims and run-once computations over connections that are slow or lose responses.
     @Suite(.weighty, .serialized) struct Claims {
-        /// One cycle for each k, until a cycle has fewer replies than that. Of two items one was left by somebody.
+        /// Drops the k-th reply in the k-th claim cycle, until a cycle has fewer than k replies. One of the two claimed
+        /// items was left unfinished by a previous owner.
         @Test(.allowsForLateness(of: .milliseconds(50)))
-        func `No reply of a claim's cycle is one whose loss leaves anything or loses count`() async throws {
+        func `Dropping any reply in a claim cycle neither leaks znodes nor miscounts attempts`() async throws {
             try await TestServer.withPatience { server, direct in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(direct.to(proxy.connectString)) { client in
                         try await ZooKeeperClient.with(direct) { direct in
                             let (jobs, others) = (try client.batchClaim("/jobs"), try direct.batchClaim("/jobs"))
-                            // Of each kind by itself: in which order they come depends on who is quicker.
+                            // Count each opcode separately, because the order of the replies depends on timing.
                             for opcode in [Opcode.multi, .getData] {
                                 var lost = 0
                                 while true {
@@ -48,9 +49,10 @@ extension FaultTests {
             }
         }
 
-        /// After a long silence the session lives, but its lease is nearly over, and what extends it takes a third of the timeout. Found as a
-        /// batch that was lost when it was returned: the lease had ended while it was being confirmed.
-        @Test func `Whoever waits for its lease holds when it is granted`() async throws {
+        /// After a long outage, the session is still alive but its lease has almost expired, and extending it takes 1/3
+        /// of the session timeout. This is a regression test: a batch was already lost when it was returned, because
+        /// the lease had ended while it was being confirmed.
+        @Test func `A grant that waited for a lease extension is still held when returned`() async throws {
             let timeout = Duration.seconds(6)
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
@@ -84,7 +86,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `No reply of a computation is one whose loss computes twice`() async throws {
+        @Test func `Dropping any reply during a computation does not compute the value twice`() async throws {
             try await TestServer.withPatience { server, direct in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(direct.to(proxy.connectString)) { client in
@@ -93,7 +95,8 @@ extension FaultTests {
                             while true {
                                 let once = try client.runOnce("/cache")
                                 let runs = Counter()
-                                // The publication's first of all; what else is asked, and in which order, depends on who is quicker.
+                                // Drop the reply that publishes the result first. The other requests and their order
+                                // depend on timing.
                                 let drop =
                                     await lost.isEmpty
                                     ? proxy.dropReply(1, to: .multi) : proxy.dropReply(lost.count)
@@ -119,8 +122,8 @@ extension FaultTests {
             }
         }
 
-        /// A result with a time to live is judged by the servers' clock, which is read with a write.
-        @Test func `A lost answer to the reading of the servers' clock is as good as any`() async throws {
+        /// A result's time to live is checked against the servers' clock, which the client reads by sending a write.
+        @Test func `A stored result is returned even if the response to the clock read is lost`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(.quiet(proxy.connectString)) { client in
@@ -129,7 +132,7 @@ extension FaultTests {
                         let computed = try await client.runOnce("/cache", options: options).value { _ in [1] }
                         #expect(computed == [1])
                     }
-                    // A client that has neither published nor judged a result asks for the time.
+                    // A client that has not yet published or checked a result must read the servers' clock.
                     try await ZooKeeperClient.with(.quiet(proxy.connectString)) { client in
                         let dropped = await proxy.dropReply(1, to: .multi)
                         var options = RunOnce.Options()
@@ -150,10 +153,10 @@ extension FaultTests {
             }
         }
 
-        @Test func `Whoever waits for a result over a silent connection waits no longer than it said`() async throws {
+        @Test func `Waiting for a result on an unresponsive connection respects the timeout`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
-                    // Nobody hangs up meanwhile.
+                    // The session timeout is long enough that neither side closes the connection during the test.
                     let configuration = ZooKeeperClient.Configuration.quiet(
                         proxy.connectString, sessionTimeout: .seconds(30))
                     try await ZooKeeperClient.with(configuration) { client in
@@ -167,11 +170,11 @@ extension FaultTests {
                             try await once.value(timeout: .seconds(1)) { _ in [2] }
                         }
                         let waited = ContinuousClock.now - start
-                        print("a wait of a second on a silent connection took \(waited)")
+                        print("a 1 s wait on an unresponsive connection took \(waited)")
                         let path = try once.path.appending("lock")
                         #expect(error == .timedOut(path, ahead: nil, holder: nil))
                         #expect(waited >= .seconds(1))
-                        // A request takes ten.
+                        // Waiting for the request to time out would take 10 s.
                         #expect(waited < .seconds(5))
                         await proxy.pass()
                         #expect(try await client.runOnce("/cache", options: options).current() == [1])
@@ -180,8 +183,8 @@ extension FaultTests {
             }
         }
 
-        /// Over a connection whose round trip takes half a second, fifty items one after the other would take 25. What the processors need for
-        /// fifty is little beside that.
+        /// With a round trip of 0.5 s, claiming 50 items sequentially would take 25 s. The CPU time for 50 items is
+        /// negligible by comparison.
         @Test(.allowsForLateness(of: .milliseconds(10))) func `Fifty items take about one round trip`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
@@ -197,7 +200,7 @@ extension FaultTests {
                             let batch = try await jobs.claim(items, upTo: 50)
                             claims.append(ContinuousClock.now - start)
                             #expect(batch.count == 50)
-                            // With fifty in front that somebody has.
+                            // This claim must skip the first 50 items, which are already held.
                             let next = ContinuousClock.now
                             let second = try await jobs.claim(items, upTo: 50)
                             others.append(ContinuousClock.now - next)
@@ -205,11 +208,11 @@ extension FaultTests {
                             await batch.release()
                             await second.release()
                         }
-                        // The shortest: whatever else the machine does makes it longer.
+                        // Take the fastest run, because other load on the machine can only slow it down.
                         let (write, claim, other) = (writes.sorted()[0], claims.sorted()[0], others.sorted()[0])
                         print(
                             "one write: \(write); a claim of 50 items: \(claim), \(claim / write) times as long;",
-                            "behind 50 that are taken: \(other), \(other / write) times")
+                            "after skipping 50 held items: \(other), \(other / write) times")
                         if !Sanitizer.isOn {
                             #expect(claim < write * 1.9)
                             #expect(other < write * 5)

@@ -5,7 +5,7 @@ import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// Each fault of the proxy, between a real client and a real server.
+    /// Tests each fault that the proxy can inject between a real client and a real server.
     @Suite(.patient, .serialized) struct ClientProxy {
         /// Runs `body` with a server, a proxy in front of it, a client that goes through the proxy and one that does not.
         private func withClients(
@@ -24,9 +24,9 @@ extension FaultTests {
         private let path: NodePath
         init() throws { path = try NodePath("/node") }
 
-        @Test func `Without a fault everything passes`() async throws {
+        @Test func `The proxy forwards all traffic when no fault is injected`() async throws {
             try await TestServer.with { server in
-                // A server that has just started may miss an attempt to connect.
+                // A server that has just started may miss a connection attempt.
                 _ = try await ZooKeeperClient.with(.quiet(server.connectString)) { try await $0.exists(.root) }
                 try await FaultProxy.with(to: server) { proxy in
                     let events = proxy.events
@@ -38,13 +38,13 @@ extension FaultTests {
                         let event = try await watch.event()
                         #expect(event == WatchEvent(.deleted, path: path))
                     }
-                    let told = await first(of: events) { $0 == .watchEvent(connection: 1) }
-                    #expect(told != nil)
+                    let forwarded = await first(of: events) { $0 == .watchEvent(connection: 1) }
+                    #expect(forwarded != nil)
                     let closed = await first(of: events) { $0 == .closed(connection: 1) }
                     #expect(closed != nil)
                     let counters = proxy.counters
                     print("A client that wrote and read 500 kB: \(counters)")
-                    // The first request of every client, create, get, delete, close.
+                    // Expect replies to the client's initial request and to create, get, delete and close.
                     #expect(counters.replies >= 4)
                     #expect(counters.bytesToServer > 500_000 && counters.bytesToClient > 500_000)
                     #expect(counters.connections == 1 && counters.openConnections == 0)
@@ -52,7 +52,9 @@ extension FaultTests {
             }
         }
 
-        @Test(arguments: [false, true]) func `A cut connection is made again in its session`(reset: Bool) async throws {
+        @Test(arguments: [false, true]) func `A client reconnects with the same session after its connection is cut`(
+            reset: Bool
+        ) async throws {
             try await withClients { proxy, client, _ in
                 let session = client.sessionID
                 try await client.create(path, mode: .ephemeral)
@@ -68,9 +70,9 @@ extension FaultTests {
             }
         }
 
-        /// The C client (3.8.0) sets its watches again with the next packet that it can send, whenever that is.
-        @Test func `A watch is set again as soon as there is a connection`() async throws {
-            // What keeps the session alive is sent each sixth of this.
+        /// The C client (3.8.0) re-registers its watches only when it next sends a packet, however late that is.
+        @Test func `A watch is re-registered immediately after a reconnect`() async throws {
+            // The session sends a renewal request every 1/6 of this timeout.
             let timeout = Duration.seconds(9)
             try await withClients(sessionTimeout: timeout) { proxy, client, direct in
                 try await client.create(path)
@@ -91,13 +93,14 @@ extension FaultTests {
         }
 
         @Test(arguments: [FaultProxy.Refusal.atConnect, .afterAccept])
-        func `A refused client comes back when it is let in`(refusal: FaultProxy.Refusal) async throws {
+        func `A refused client reconnects once the proxy accepts connections`(refusal: FaultProxy.Refusal) async throws
+        {
             try await withClients(sessionTimeout: .seconds(10)) { proxy, client, _ in
                 let session = client.sessionID
                 let states = client.states
                 let events = proxy.events
                 await proxy.refuse(refusal)
-                // Who is connected stays so.
+                // Existing connections are unaffected.
                 try await client.create(path, mode: .ephemeral)
                 await proxy.cut()
                 _ = await first(of: states) { $0 == .suspended }
@@ -111,7 +114,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `A delay each way is seen in every answer, and ends`() async throws {
+        @Test func `A delay affects every response until it is removed`() async throws {
             try await withClients { proxy, client, _ in
                 try await client.create(path)
                 await proxy.delay(.milliseconds(150), jitter: .milliseconds(50))
@@ -119,12 +122,12 @@ extension FaultTests {
                     let start = ContinuousClock.now
                     _ = try await client.get(path)
                     let time = ContinuousClock.now - start
-                    print("An answer that was delayed by 150 to 200 ms each way: \(time.milliseconds) ms")
+                    print("Response delayed by 150 to 200 ms each way: \(time.milliseconds) ms")
                     #expect(time >= .milliseconds(300))
                 }
                 await proxy.delay(.seconds(1), .toClient)
                 await proxy.delay(.zero, .toServer)
-                let oneWay = try await timing("An answer that was delayed by 1 s one way") {
+                let oneWay = try await timing("Response delayed by 1 s one way") {
                     let start = ContinuousClock.now
                     _ = try await client.get(path)
                     return ContinuousClock.now - start
@@ -136,7 +139,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `A slow line is slow`() async throws {
+        @Test func `A bandwidth limit slows down a large request`() async throws {
             try await withClients { proxy, client, _ in
                 await proxy.limit(bytesPerSecond: 100_000, .toServer)
                 let start = ContinuousClock.now
@@ -148,11 +151,11 @@ extension FaultTests {
             }
         }
 
-        @Test func `A request that is frozen on its way is executed after the thaw`() async throws {
+        @Test func `A request frozen in transit is executed after the thaw`() async throws {
             try await withClients { proxy, client, direct in
                 await proxy.freeze(.toServer)
                 let request = Task { try await client.create(path) }
-                // A frozen way costs the client nothing until two thirds of the timeout have passed.
+                // The client tolerates a frozen connection until 2/3 of the session timeout has passed.
                 try await Task.sleep(for: .milliseconds(200))
                 #expect(try await direct.exists(path) == nil)
                 #expect(client.state == .connected)
@@ -163,7 +166,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `What was frozen on its way and then cut off is never executed`() async throws {
+        @Test func `A request frozen in transit is never executed if the connection is cut`() async throws {
             try await withClients { proxy, client, direct in
                 await proxy.freeze(.toServer, on: .open)
                 let request = Task.immediate { try await client.create(path) }
@@ -177,7 +180,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `An answer that is frozen on its way: executed, and told after the thaw`() async throws {
+        @Test func `A response frozen in transit is delivered after the thaw`() async throws {
             try await withClients { proxy, client, direct in
                 await proxy.freeze(.toClient)
                 let (watching, watch) = try await direct.existsAndWatch(path)
@@ -192,12 +195,12 @@ extension FaultTests {
             }
         }
 
-        @Test func `A client that is frozen both ways gives up the connection, not the session`() async throws {
+        @Test func `A client frozen in both directions closes its connection but keeps its session`() async throws {
             try await withClients(sessionTimeout: .seconds(10)) { proxy, client, direct in
                 let session = client.sessionID
                 try await client.create(path, mode: .ephemeral)
                 let states = client.states
-                await timing("A frozen connection was given up (timeout 10 s)") {
+                await timing("Closing a frozen connection (timeout 10 s)") {
                     await proxy.freeze()
                     _ = await first(of: states) { $0 == .suspended }
                 }

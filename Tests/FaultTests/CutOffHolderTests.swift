@@ -7,12 +7,13 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// The lock on a member that is cut off from its peers and does not know it.
+    /// Tests a holder whose server is partitioned from its peers but has not yet detected the partition.
     @Suite(.alone, .serialized, .allowsForLateness(of: .milliseconds(50))) struct CutOffHolders {
-        /// How often it is tried, as the outcome is a matter of time: `FAULT_RUNS=20` for a good look.
+        /// The number of rounds, because the outcome depends on timing. Set `FAULT_RUNS=20` for a thorough run.
         private static let rounds = getenv("FAULT_RUNS").flatMap { Int(String(cString: $0)) } ?? 3
 
-        @Test func `A holder whose follower is cut off is stopped before the leader gives the lock away`() async throws
+        @Test func `A holder on an isolated follower is stopped before another client is granted the lock`()
+            async throws
         {
             let rounds = Self.rounds
             var random = SeededGenerator(seed: 42)
@@ -31,9 +32,10 @@ extension FaultTests {
                         let holding = ZooKeeperClient.Configuration.quiet(
                             follower.connectString, sessionTimeout: .seconds(2))
                         try await ZooKeeperClient.with(holding) { holder in
-                            // A young lease as well as an old one, and any moment between two proofs.
+                            // Vary the hold time to cover both new and old leases, and any point between two
+                            // heartbeats.
                             let hold = Duration.seconds(2) * Double.random(in: 0...1.2, using: &random)
-                            try await cutOff(round, holder, other, path, recorder) {
+                            try await runRound(round, holder, other, path, recorder) {
                                 try await Task.sleep(for: hold)
                                 await partitionable.isolate(follower)
                             }
@@ -47,7 +49,7 @@ extension FaultTests {
                     _ = await observing.result
                 }
             }
-            // The last node may have gone after the observer did.
+            // The last znode may have been deleted after the observer stopped.
             var checker = HistoryChecker()
             checker.rules.remove(.orphanNode)
             let verdict = checker.verdict(on: recorder.history)
@@ -58,29 +60,31 @@ extension FaultTests {
             #expect(verdict.margins.allSatisfy { $0.duration > .zero })
         }
 
-        /// One holds, the other waits, and the holder's follower is cut off.
-        private func cutOff(
+        /// Lets `holder` acquire the lock and `other` wait for it, then isolates the holder's follower.
+        private func runRound(
             _ round: Int, _ holder: ZooKeeperClient, _ other: ZooKeeperClient, _ path: NodePath,
             _ recorder: LockHistory.Recorder, _ isolate: () async throws -> Void
         ) async throws {
-            let (cutOff, next) = (LockHistory.Contender("cut off \(round)"), LockHistory.Contender("next \(round)"))
+            let (isolatedHolder, next) = (
+                LockHistory.Contender("isolated \(round)"), LockHistory.Contender("next \(round)")
+            )
             let (grants, granted) = AsyncStream.makeStream(of: Void.self)
             let (places, placed) = AsyncStream.makeStream(of: Void.self)
             let held = Task {
-                recorder.record(.asked(cutOff))
+                recorder.record(.asked(isolatedHolder))
                 try await holder.lock(path.string).withLock { lease in
-                    recorder.record(.entered(cutOff, node: lease.node, czxid: lease.fencingToken.rawValue))
-                    recorder.record(.granted(cutOff, token: lease.fencingToken, validUntil: lease.validUntil))
+                    recorder.record(.entered(isolatedHolder, node: lease.node, czxid: lease.fencingToken.rawValue))
+                    recorder.record(.granted(isolatedHolder, token: lease.fencingToken, validUntil: lease.validUntil))
                     granted.yield()
                     await withTaskCancellationHandler {
                         while !Task.isCancelled {
                             try? await Task.sleep(for: .milliseconds(10))
-                            recorder.record(.renewed(cutOff, validUntil: lease.validUntil))
+                            recorder.record(.renewed(isolatedHolder, validUntil: lease.validUntil))
                         }
                     } onCancel: {
-                        recorder.record(.cancelled(cutOff))
+                        recorder.record(.cancelled(isolatedHolder))
                     }
-                    recorder.record(.bodyEnded(cutOff))
+                    recorder.record(.bodyEnded(isolatedHolder))
                 }
             }
             _ = await grants.first { _ in true }
@@ -101,7 +105,7 @@ extension FaultTests {
             try await waiting.value
             let error = await #expect(throws: LockError.self) { try await held.value }
             guard case .lost = error else {
-                Issue.record("\(String(describing: error)) instead of lost")
+                Issue.record("expected LockError.lost, but got \(String(describing: error))")
                 return
             }
         }

@@ -6,15 +6,15 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// The server has executed a request, and the client is told nothing.
+    /// Tests requests that the server executes but whose responses never reach the client.
     @Suite(.weighty, .serialized) struct DroppedReplies {
-        @Test func `A create whose reply is dropped has an unknown outcome, and has happened`() async throws {
+        @Test func `A create whose reply is dropped reports an unknown outcome but takes effect`() async throws {
             try await TestServer.with { server in
                 try await server.withFirstConnection(.quiet(server.connectString)) { proxy, client in
                     let path = try NodePath("/node")
                     let session = try #require(client.sessionID)
                     let drop = await proxy.dropReply(1, to: .create2)
-                    // Does not count.
+                    // This reply is not dropped, because it has a different opcode.
                     _ = try await client.exists(path)
                     let error = await #expect(throws: ZooKeeperError.self) {
                         try await client.create(path, mode: .ephemeral)
@@ -22,19 +22,19 @@ extension FaultTests {
                     #expect(error?.outcomeIsUnknown == true)
                     let dropped = try #require(await drop.dropped())
                     #expect(dropped == .init(connection: 1, number: 1, opcode: .create2))
-                    // In the same session, on the next connection.
+                    // The client has reconnected with the same session.
                     let stat = try #require(try await client.exists(path))
                     #expect(stat.ephemeralOwner == session)
                     #expect(proxy.counters.repliesDropped == 1)
                     #expect(proxy.counters.connections == 2)
-                    // Once only.
+                    // Only one reply is dropped.
                     try await client.delete(path)
                     try await client.create(path)
                 }
             }
         }
 
-        @Test func `The k-th reply is dropped, those before it are delivered`() async throws {
+        @Test func `Only the k-th reply is dropped`() async throws {
             try await TestServer.with { server in
                 try await server.withFirstConnection(.quiet(server.connectString)) { proxy, client in
                     let paths = try (1...5).map { try NodePath("/n\($0)") }
@@ -61,10 +61,10 @@ extension FaultTests {
             }
         }
 
-        /// The lock as it is: one cycle for each k, until a cycle has fewer replies than that. By kind, as the session makes requests of its own in
-        /// between.
+        /// Drops the k-th reply in the k-th acquire-and-release cycle, until a cycle has fewer than k replies. Replies
+        /// are counted per opcode, because the session also sends its own requests.
         @Test(arguments: [Opcode.create2, .getChildren2, .delete])
-        func `No reply of a lock's cycle is one whose loss leaves a node or stops the queue`(opcode: Opcode)
+        func `Dropping any reply in a lock cycle neither leaks a znode nor blocks the queue`(opcode: Opcode)
             async throws
         {
             try await TestServer.with { server in
@@ -90,8 +90,9 @@ extension FaultTests {
             }
         }
 
-        /// The same for one that has to wait: armed, granted without a question, leaving word behind.
-        @Test func `No reply to a waiter is one whose loss leaves a node or stops the queue`() async throws {
+        /// Repeats the previous test for a waiter, which sets its watches, is granted the lock without a further
+        /// request, and records its release in the parent znode.
+        @Test func `Dropping any reply to a waiter neither leaks a znode nor blocks the queue`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(.quiet(proxy.connectString)) { client in
@@ -105,7 +106,8 @@ extension FaultTests {
                                 for try await names in direct.childrenChanges(of: lock.path) where names.count == 2 {
                                     break
                                 }
-                                // Up to here the replies to its entry, or behind it those to its watches.
+                                // Replies dropped before this point belong to joining the queue; later ones belong to
+                                // the watches.
                                 await held.release()
                                 let lease = try await waiter.value
                                 #expect(lease.fencingToken > held.fencingToken)

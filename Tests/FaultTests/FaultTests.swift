@@ -1,4 +1,5 @@
 import Testing
 
-/// Each suite starts servers of its own and is about times, so its tests run one after the other, and take turns with all others.
+/// Each nested suite starts its own servers and is timing-sensitive, so its tests run serially and take turns with the
+/// other suites.
 @Suite struct FaultTests {}

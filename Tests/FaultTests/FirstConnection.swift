@@ -5,7 +5,8 @@ import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
 extension TestServer {
-    /// Runs `body` with a proxy in front of this server, and a client whose connection is the first one there: a busy server may miss an attempt.
+    /// Runs `body` with a proxy in front of this server and a client that uses the proxy's first connection. A busy
+    /// server can miss a connection attempt, so the setup is tried up to five times.
     func withFirstConnection(
         _ configuration: ZooKeeperClient.Configuration,
         isolation: isolated (any Actor)? = #isolation,
@@ -21,6 +22,6 @@ extension TestServer {
             }
             if isDone { return }
         }
-        Issue.record("never connected at the first attempt")
+        Issue.record("the client did not connect on its first attempt in any of five tries")
     }
 }

@@ -5,9 +5,10 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// The leader of a real ensemble is killed while batches are handed out and results computed.
+    /// Kills the leader of a real ensemble during batch claims and run-once computations.
     @Suite(.weighty, .serialized) struct LeaderKills {
-        /// Refuses a token smaller than the largest it has seen of that item, and counts how often each was finished.
+        /// A fenced store that rejects a token lower than the highest it has seen for an item, and counts how many
+        /// times each item was finished.
         private actor Store {
             private var tokens: [String: FencingToken] = [:]
             private var counts: [String: Int] = [:]
@@ -29,7 +30,7 @@ extension FaultTests {
 
         private static let items = (0..<400).map { "row-\($0)" }
 
-        @Test func `Each item is finished once although the leader is killed`() async throws {
+        @Test func `Each item is finished once even if the leader is killed`() async throws {
             try await TestEnsemble.with { ensemble in
                 let store = Store()
                 var configuration = ZooKeeperClient.Configuration.brief(ensemble.connectString)
@@ -44,7 +45,7 @@ extension FaultTests {
                             }
                         }
                     }
-                    // Beside the workers: if one of them fails, so does all of this.
+                    // Run in the same task group as the workers, so that a worker's failure also cancels this task.
                     group.addTask {
                         while await store.finished.count < Self.items.count / 4 {
                             try await Task.sleep(for: .milliseconds(10))
@@ -55,13 +56,13 @@ extension FaultTests {
                 }
                 #expect(await store.counted == Array(repeating: 1, count: Self.items.count))
                 print(
-                    "\(Self.items.count) items over a change of the leader; \(failures.value) claims failed or were lost"
+                    "\(Self.items.count) items across a leader change; \(failures.value) claims failed or were lost"
                 )
                 try await ZooKeeperClient.with(settings) { client in
                     let jobs = try client.batchClaim("/jobs")
                     let left = try await jobs.entries()
                     #expect(left.allSatisfy { !$0.isHeld })
-                    // Only a lease that was lost leaves records.
+                    // Attempt records remain only if a lease was lost.
                     if failures.value == 0 { #expect(left.isEmpty) }
                 }
             }
@@ -94,7 +95,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `One result is computed although the leader is killed`() async throws {
+        @Test func `One result is computed even if the leader is killed`() async throws {
             try await TestEnsemble.with { ensemble in
                 let configuration = ZooKeeperClient.Configuration.brief(ensemble.connectString)
                 let runs = Counter()
@@ -103,20 +104,20 @@ extension FaultTests {
                     for _ in 0..<6 {
                         group.addTask {
                             try await ZooKeeperClient.with(configuration) { client in
-                                results.append(try await Self.ask(client, ensemble, runs))
+                                results.append(try await Self.requestValue(client, ensemble, runs))
                             }
                         }
                     }
                     try await group.waitForAll()
                 }
-                print("\(results.all.count) results over a change of the leader, \(runs.value) computation")
+                print("\(results.all.count) results across a leader change; computations: \(runs.value)")
                 #expect(results.all.count == 6)
                 #expect(Set(results.all).count == 1)
             }
         }
 
-        /// Where the new leader takes longer than a lease lasts, whoever computed asks again.
-        private static func ask(
+        /// Requests the value, and retries if the lease is lost because electing a new leader takes too long.
+        private static func requestValue(
             _ client: ZooKeeperClient, _ ensemble: TestEnsemble, _ runs: Counter
         ) async throws -> [UInt8] {
             while true {
@@ -127,7 +128,7 @@ extension FaultTests {
                         return [UInt8(run)]
                     }
                 } catch LockError.lost {
-                    print("the lease was lost over the change of the leader")
+                    print("the lease was lost during the leader change")
                 }
             }
         }

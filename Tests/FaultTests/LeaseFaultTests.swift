@@ -6,10 +6,10 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// Leases under faults: what a holder believes has to end before the lock is given away.
+    /// Tests leases under faults. A holder's lease must end before the lock is granted to another client.
     @Suite(.weighty, .serialized, .allowsForLateness(of: .milliseconds(50))) struct Leases {
-        /// A follower that is cut off answers reads and pings for another ten seconds.
-        private func withLazyFollowers<R: Sendable>(
+        /// Runs `body` with an ensemble in which a partitioned follower keeps responding to reads and pings for 10 s.
+        private func withLongSyncLimit<R: Sendable>(
             _ body: (PartitionableEnsemble, _ leader: TestServer, _ follower: TestServer) async throws -> R
         ) async throws -> R {
             var configuration = TestEnsemble.Configuration()
@@ -22,9 +22,10 @@ extension FaultTests {
             }
         }
 
-        @Test func `A waiter that hears too late of its turn is not granted until its session is proven`() async throws
+        @Test func `A waiter notified late of a release is not granted the lock until a quorum write succeeds`()
+            async throws
         {
-            try await withLazyFollowers { partitionable, leader, follower in
+            try await withLongSyncLimit { partitionable, leader, follower in
                 let timeout = Duration.seconds(4)
                 try await ZooKeeperClient.with(.quiet(leader.connectString)) { observer in
                     try await FaultProxy.with(to: follower) { proxy in
@@ -39,20 +40,24 @@ extension FaultTests {
                             return lease
                         }
                         try await untilChildren(of: lock.path, observer, count: 2)
-                        // Its proofs are confirmed by then.
+                        // Wait until heartbeats have confirmed the waiter's lease.
                         try await Task.sleep(for: timeout)
-                        // The follower tells of the release, and the news is kept back until the lease has run out.
+                        // The follower sends the watch event for the release, but the proxy delays it until the lease
+                        // has expired.
                         await proxy.freeze(.toClient)
                         await held.release()
                         try await Task.sleep(for: .milliseconds(200))
                         await partitionable.isolate(follower)
-                        // Half of the timeout after the last proof at the latest; the client gives the connection up after two thirds.
+                        // The lease ends at most half a timeout after the last heartbeat. The client closes the
+                        // connection after 2/3 of the timeout.
                         try await Task.sleep(for: timeout * 0.57 - .milliseconds(200))
                         await proxy.thaw(.toClient)
-                        // The turn is known now; the proof hangs. As long as this client's node may be the head for the leader, and longer.
+                        // The waiter now knows that it is first, but its quorum write hangs. It must not be granted the
+                        // lock while its znode is at the head of the queue on the leader, or after the leader deletes
+                        // it.
                         let watch = observer.childrenChanges(of: lock.path)
                         for try await names in watch where names.isEmpty { break }
-                        #expect(granted.value == 0, "granted by a follower that is cut off")
+                        #expect(granted.value == 0, "the lock was granted through a partitioned follower")
                         await partitionable.heal()
                         let lease = try await waiter.value
                         #expect(lease.isHeld)
@@ -65,22 +70,22 @@ extension FaultTests {
             }
         }
 
-        /// Waits until the lease rests on proofs: what the new connection lent it is used up, and the last proof has just been answered.
+        /// Waits until the lease depends on heartbeats instead of the handshake, and a heartbeat has just completed.
         private func untilConfirmed(_ lease: Lease, sessionTimeout: Duration) async throws {
             try await Task.sleep(for: sessionTimeout / 3)
             for _ in 0..<2 {
                 let end = lease.validUntil
                 while lease.validUntil == end {
                     try await Task.sleep(for: .milliseconds(5))
-                    // One that a stalled machine has lost is never extended.
+                    // If a machine stall lost the lease, it will never be extended, so throw instead of looping.
                     try lease.checkHeld()
                 }
             }
         }
 
-        // What the outage leaves of the tolerance is for the new connection and its first proof.
+        // After the outage, the rest of the tolerance must cover the reconnect and its first heartbeat.
         @Test(.allowsForLateness(of: .milliseconds(50)))
-        func `A disconnect within the tolerance is survived, and told of`() async throws {
+        func `A lease survives and reports a disconnect within the tolerance`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     let timeout = Duration.seconds(6)
@@ -96,7 +101,7 @@ extension FaultTests {
                             #expect(lease.isHeld)
                             await proxy.accept()
                             #expect(await events.next() == .restored)
-                            // Half a timeout later the lease that was there before would have ended.
+                            // After another half timeout, the lease from before the outage would have expired.
                             try await Task.sleep(for: timeout / 2)
                             try await lease.proveHeld()
                             #expect(!Task.isCancelled)
@@ -109,7 +114,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `A disconnect beyond the tolerance ends the lease, and only then`() async throws {
+        @Test func `A disconnect ends the lease only after the tolerance has passed`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     let timeout = Duration.seconds(3)
@@ -124,19 +129,19 @@ extension FaultTests {
                         #expect(await events.next() == .lost(.leaseExpired))
                         let outage = ContinuousClock.now - start
                         print("without a connection the lease lasted \(outage / timeout) of the session timeout")
-                        // From a third, after long holds, to three quarters, at best.
+                        // The lease lasts between 1/3 of the timeout, after a long hold, and 3/4 at best.
                         #expect(outage > timeout / 5 && outage < timeout * 0.75)
                         #expect(throws: LockError.self) { try lease.checkHeld() }
                         await proxy.pass()
                         await lease.release()
-                        // The session lives; only its lease could not be believed.
+                        // The session is still alive; only its lease has expired.
                         #expect(try await client.lock("/lock").acquire(timeout: .seconds(10)).isHeld)
                     }
                 }
             }
         }
 
-        @Test func `The leader is killed: nobody holds twice, and the order is kept`() async throws {
+        @Test func `Killing the leader preserves mutual exclusion and FIFO order`() async throws {
             var configuration = TestEnsemble.Configuration()
             configuration.tickTime = .milliseconds(500)
             try await TestEnsemble.with(configuration: configuration) { ensemble in
@@ -165,7 +170,7 @@ extension FaultTests {
                         try await untilChildren(of: lock.path, clients[0], count: rank + 1)
                     }
                     try await ensemble.leader().kill()
-                    // By then there is another one, or the lease would be over.
+                    // A new leader must have been elected by the time this returns, or the lease would have expired.
                     try await first.proveHeld()
                     await first.release()
                     try await group.waitForAll()
@@ -176,7 +181,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `A hundred waiters whose connections are cut all the time`() async throws {
+        @Test func `A hundred waiters are granted the lock in order despite repeated disconnects`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(.quiet(server.connectString)) { observer in
@@ -223,7 +228,8 @@ extension FaultTests {
                         )
                         #expect(granted.value == 100)
                         #expect(order.all == order.all.sorted())
-                        // What was released without a connection is removed in the background, if the client lives.
+                        // Znodes that were released while disconnected are deleted in the background, so keep the
+                        // clients open.
                         try await expectNobodyLeft(at: NodePath("/lock"), observer)
                         for client in clients { await client.close() }
                     }

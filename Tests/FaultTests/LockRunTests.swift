@@ -6,10 +6,10 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// The lock under faults, judged by its history.
+    /// Runs a lock under injected faults and verifies the recorded history.
     @Suite(.weighty, .serialized) struct LockRuns {
-        @Test(.enabled(if: !Sanitizer.isOn, "with a sanitizer connecting takes longer than the links live"))
-        func `Contenders whose links are cut every 200 ms keep to all rules`() async throws {
+        @Test(.enabled(if: !Sanitizer.isOn, "with a sanitizer, connections are cut before they are established"))
+        func `All invariants hold when connections are cut every 200 ms`() async throws {
             let (workers, rounds) = (8, 8)
             let recorder = LockHistory.Recorder()
             try await TestServer.with { server in
@@ -28,7 +28,7 @@ extension FaultTests {
                                 await proxy.cut()
                             }
                         }
-                        try await timing("\(workers * rounds) grants, all links cut every 200 ms") {
+                        try await timing("\(workers * rounds) grants, all connections cut every 200 ms") {
                             try await withThrowingTaskGroup { group in
                                 for (index, client) in clients.enumerated() {
                                     group.addTask { try await work(index + 1, rounds, path, client, recorder) }
@@ -38,10 +38,12 @@ extension FaultTests {
                         }
                         cutting.cancel()
                         _ = await cutting.result
-                        // What was released without a connection is removed in the background, if the client lives.
+                        // Znodes that were released while disconnected are deleted in the background, so keep the
+                        // clients open.
                         for try await names in direct.childrenChanges(of: path) where names.isEmpty { break }
-                        // The observer is told of the last one as this test is, but not in the same moment.
-                        while recorder.nodesInSight > 0 { try await Task.sleep(for: .milliseconds(5)) }
+                        // The observer is also notified of the last deletion, but not necessarily at the same time as
+                        // this test.
+                        while recorder.liveNodeCount > 0 { try await Task.sleep(for: .milliseconds(5)) }
                         observing.cancel()
                         _ = await observing.result
                         for client in clients { await client.close() }
@@ -81,8 +83,8 @@ extension FaultTests {
 }
 
 extension LockHistory.Recorder {
-    /// How many nodes were seen to come and not to go.
-    fileprivate var nodesInSight: Int {
+    /// The number of znodes whose creation has been observed but whose deletion has not.
+    fileprivate var liveNodeCount: Int {
         history.events.reduce(0) { count, event in
             switch event.kind {
             case .nodeCreated: count + 1

@@ -6,26 +6,28 @@ import ZooKeeperTestKit
 @testable import ZooKeeperFaultKit
 
 extension FaultTests {
-    /// Faults between the members of an ensemble.
+    /// Tests network faults between the members of an ensemble.
     @Suite(.weighty, .serialized) struct Partitions {
-        @Test func `All that members say to each other goes through the proxies`() async throws {
-            // Who calls whom is a matter of chance.
+        @Test func `All traffic between members goes through the proxies`() async throws {
+            // Repeat the test, because which member initiates each connection varies from run to run.
             for _ in 1...3 {
                 try await PartitionableEnsemble.with { partitionable in
-                    // One for each pair. A majority serves before the last one is made.
+                    // Expect one connection per pair of members. A majority starts serving before the last one is
+                    // established.
                     try await within(.seconds(10)) { await partitionable.untilElectionConnections(3) }
                 }
             }
         }
 
-        @Test(arguments: [-1, 0, 1, 10]) func `What is no ensemble is refused`(size: Int) async {
+        @Test(arguments: [-1, 0, 1, 10]) func `An invalid ensemble size is rejected`(size: Int) async {
             let error = await #expect(throws: TestKitError.self) { try await PartitionableEnsemble.with(size) { _ in } }
             #expect(error?.code == .invalidConfiguration)
         }
 
-        /// Reads lie about ownership: a follower that is cut off from its peers goes on answering for as long as it does not notice,
-        /// while its leader ends the sessions that it hears nothing of.
-        @Test func `Reads through a cut-off follower succeed after the leader deleted the holder's node`() async throws
+        /// Reads cannot verify ownership. A partitioned follower keeps responding until it detects the partition, while
+        /// the leader expires the sessions whose activity no longer reaches it.
+        @Test func `Reads through an isolated follower succeed after the leader deleted the holder's node`()
+            async throws
         {
             var configuration = TestEnsemble.Configuration()
             configuration.tickTime = .milliseconds(500)
@@ -34,7 +36,7 @@ extension FaultTests {
                 let ensemble = partitionable.ensemble
                 let leader = try await ensemble.leader()
                 let follower = try #require(try await ensemble.followers().first)
-                // Long enough that a pause of a busy server does not end the reads.
+                // The timeouts are long enough that a pause on a busy server does not interrupt the reads.
                 var holding = ZooKeeperClient.Configuration.quiet(follower.connectString, sessionTimeout: .seconds(4))
                 holding.requestTimeout = .seconds(3)
                 try await ZooKeeperClient.with(holding) { holder in
@@ -55,16 +57,16 @@ extension FaultTests {
                         let deleted = try await deletion.value
                         print(
                             """
-                            Cut off, T = 4 s, tick 500 ms, syncLimit 20: node deleted at the leader after \
+                            Isolated follower, T = 4 s, tick 500 ms, syncLimit 20: node deleted at the leader after \
                             \((deleted - cut).milliseconds) ms, reads succeeded until \((lastRead - cut).milliseconds) ms, \
-                            so for \((lastRead - deleted).milliseconds) ms after the loss
+                            which is \((lastRead - deleted).milliseconds) ms after the loss
                             """)
                         #expect(deleted - cut < .seconds(8))
                         #expect(lastRead - deleted > .seconds(1))
                         #expect(try await observer.exists(path) == nil)
 
                         await partitionable.heal()
-                        // Only now is the holder told.
+                        // The holder learns that its session has expired only after the partition heals.
                         _ = await first(of: states) { $0 == .expired }
                         _ = await first(of: states) { $0 == .connected }
                         #expect(holder.sessionID != session)
@@ -88,13 +90,13 @@ extension FaultTests {
             return last
         }
 
-        @Test func `A leader that is isolated is replaced, and follows after it is healed`() async throws {
+        @Test func `An isolated leader is replaced and rejoins as a follower`() async throws {
             try await PartitionableEnsemble.with { partitionable in
                 let ensemble = partitionable.ensemble
                 let path = try NodePath("/written")
                 let old = try await ensemble.leader()
                 await partitionable.isolate(old)
-                let new = try await timing("Another led after the leader was isolated (syncLimit 5 s)") {
+                let new = try await timing("Electing a new leader after isolating the old one (syncLimit 5 s)") {
                     while true {
                         let leader = try await ensemble.leader()
                         if leader !== old { return leader }
@@ -104,7 +106,7 @@ extension FaultTests {
                     try await client.create(path)
                 }
                 await partitionable.heal()
-                try await timing("The isolated leader followed and knew what was written") {
+                try await timing("Rejoining as a follower and catching up") {
                     var configuration = ZooKeeperClient.Configuration.quiet(old.connectString)
                     configuration.connectTimeout = .seconds(40)
                     try await ZooKeeperClient.with(configuration) { client in
@@ -117,7 +119,7 @@ extension FaultTests {
             }
         }
 
-        @Test func `A follower that is isolated for a moment goes on, with the sessions on it`() async throws {
+        @Test func `A briefly isolated follower recovers and keeps its sessions`() async throws {
             try await PartitionableEnsemble.with { partitionable in
                 let ensemble = partitionable.ensemble
                 let leader = try await ensemble.leader()
@@ -140,8 +142,8 @@ extension FaultTests {
             }
         }
 
-        @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes everything late"))
-        func `What the leader sends one follower can be late, and nothing else is`() async throws {
+        @Test(.enabled(if: !Sanitizer.isOn, "sanitizers distort the timings"))
+        func `Delaying traffic from the leader to one follower does not delay the other`() async throws {
             try await PartitionableEnsemble.with { partitionable in
                 let ensemble = partitionable.ensemble
                 let leader = try await ensemble.leader()
@@ -152,7 +154,7 @@ extension FaultTests {
                     let configuration = ZooKeeperClient.Configuration.quiet(
                         follower.connectString, sessionTimeout: .seconds(5))
                     let time = try await ZooKeeperClient.with(configuration) { client in
-                        // The shortest of some: whatever else the machine does makes them longer.
+                        // Take the fastest of three writes, because other load on the machine can only slow them down.
                         var times: [Duration] = []
                         for _ in 0..<3 {
                             let start = ContinuousClock.now
@@ -165,23 +167,23 @@ extension FaultTests {
                 }
                 print(
                     """
-                    Writes with what the leader sends to the first follower 1 to 1.2 s late: \
+                    Write latency with traffic from the leader to the first follower delayed by 1 to 1.2 s: \
                     \(times[0].milliseconds) ms through it, \(times[1].milliseconds) ms through the other
                     """)
                 #expect(times[0] >= .seconds(1))
                 #expect(times[1] < .seconds(1))
-                // The pings are late as well, and the follower stays.
+                // The leader's pings are also delayed, but the follower remains in the ensemble.
                 #expect(try await ensemble.leader() === leader)
                 #expect(try await leader.fourLetterWord("mntr").contains("zk_synced_followers\t2"))
             }
         }
 
-        @Test func `Members whose connections are cut connect again`() async throws {
+        @Test func `Members reconnect after their connections are cut`() async throws {
             try await PartitionableEnsemble.with { partitionable in
                 let ensemble = partitionable.ensemble
                 let leader = try await ensemble.leader()
                 let follower = try #require(try await ensemble.followers().first)
-                try await timing("The ensemble was whole again after a cut between the leader and a follower") {
+                try await timing("Recovering from a dropped connection between the leader and a follower") {
                     await partitionable.cut(between: leader, and: follower)
                     while try await ensemble.followers().count < 2 { await Task.yield() }
                 }

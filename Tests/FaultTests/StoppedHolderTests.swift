@@ -6,14 +6,14 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 extension FaultTests {
-    /// Holders whose processes stand still.
+    /// Tests holders whose processes are suspended.
     @Suite struct StoppedHolders {
         @Test(.runsInOwnProcess)
-        func `A holder that was stopped for longer than its session finds that out before anything else`() async throws
-        {
+        func `A holder suspended for longer than its session timeout detects the loss on resuming`() async throws {
             try await TestServer.with { server in
                 let stopped = Task {
-                    // Nothing is observed: that would keep the pool's threads busy until it ends.
+                    // Do not capture the child's output, which would occupy the cooperative pool's threads until it
+                    // exits.
                     await #expect(processExitsWith: .success) { [servers = server.connectString as String] in
                         try await ZooKeeperClient.with(.quiet(servers, sessionTimeout: .seconds(2))) { client in
                             let stock = try NodePath("/stock")
@@ -26,7 +26,7 @@ extension FaultTests {
                             #expect(system("(sleep 5; kill -CONT \(getpid())) >/dev/null 2>&1 &") == 0)
                             raise(SIGSTOP)
                             #expect(throws: LockError.self) { try lease.checkHeld() }
-                            // The server has closed the connection; whether the client knows that yet is a matter of luck.
+                            // The server has closed the connection, but the client may or may not have noticed yet.
                             await #expect(throws: ZooKeeperError.self) {
                                 _ = try await client.commit(lease.guard(sale))
                             }
@@ -40,7 +40,7 @@ extension FaultTests {
                     let written = String(decoding: try await client.get(path).data, as: UTF8.self)
                     let token = try #require(Int64(written))
                     let lease = try await client.lock("/lock").acquire(timeout: .seconds(30))
-                    print("stopped holder's token \(token), next one's \(lease.fencingToken.rawValue)")
+                    print("stopped holder's token \(token), next holder's token \(lease.fencingToken.rawValue)")
                     #expect(lease.fencingToken.rawValue > token)
                     await lease.release()
                     _ = await stopped.value

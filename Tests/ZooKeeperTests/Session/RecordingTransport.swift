@@ -3,11 +3,11 @@ import Logging
 
 @testable import ZooKeeper
 
-/// Takes requests, and leaves the answers to the test.
+/// A transport that records requests and lets the test supply the responses.
 final class RecordingTransport: Transport {
     let requests = Locked<[(request: Request, id: RequestID)]>([])
     let refusal = Locked<Refusal?>(nil)
-    /// Called at each refusal, before the session hears of it.
+    /// Called whenever a request is rejected, before the error is returned to the session.
     let whenRefusing = Locked<@Sendable () -> Void>({})
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
@@ -24,11 +24,11 @@ final class RecordingTransport: Transport {
     }
 
     var ids: [RequestID] { requests.withLock { $0.map(\.id) } }
-    /// Whether each is a listing.
+    /// For each recorded request, whether it is a listing.
     var areListings: [Bool] {
         requests.withLock { $0.map { if case .children = $0.request { true } else { false } } }
     }
-    /// The watches that the requests for a znode's data carry.
+    /// The watches carried by the recorded `get` requests.
     var watches: [(path: NodePath, watch: WatchID, id: RequestID)] {
         requests.withLock { requests in
             requests.compactMap { request, id in
@@ -39,7 +39,7 @@ final class RecordingTransport: Transport {
 }
 
 extension Session {
-    /// So long that a session asks nothing for its own upkeep while a test runs.
+    /// A session timeout so long that the session sends no renewal requests during a test.
     static let testTimeout = Duration.seconds(1800)
 
     static func connected(over transport: any Transport, isConnected: Bool = true) throws -> Session {

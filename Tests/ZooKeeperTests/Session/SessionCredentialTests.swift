@@ -6,8 +6,8 @@ import Testing
 @testable import ZooKeeper
 
 @Suite(.light) struct SessionCredentialTests {
-    /// The servers may come up long after their clients.
-    @Test func credentialsWaitForTheFirstConnectionHoweverLateItIs() async throws {
+    /// The servers may start long after their clients.
+    @Test func credentialsDoNotTimeOutBeforeFirstConnection() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.milliseconds(50))
         let session = try Session(
             over: .other(transport), timeout: timeout, credentials: [.digest(user: "shop", password: "secret")],
@@ -25,7 +25,7 @@ import Testing
         session.end(.closed)
     }
 
-    @Test func credentialsStayAheadWhenTheFirstConnectionBreaksAtOnce() throws {
+    @Test func credentialsAreSentFirstIfFirstConnectionDropsImmediately() throws {
         let transport = RecordingTransport()
         let session = try Session(
             over: .other(transport), timeout: Session.testTimeout,

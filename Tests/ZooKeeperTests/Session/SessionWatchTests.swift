@@ -4,44 +4,47 @@ import Testing
 
 @testable import ZooKeeper
 
-/// Those of one session who share a watch, and what becomes of them who wait for the answer to another's request.
+/// Tests watches that are shared within a session, including subscribers that wait for the response to another
+/// subscriber's request.
 @Suite(.light) struct SessionWatchTests {
     private let parent = NodePath(unchecked: "/lock")
     private let node = NodePath(unchecked: "/lock/node")
 
-    /// What each was told, in order.
-    private final class Told: Sendable {
-        private let words = Locked<[String]>([])
+    /// Records the responses and events that each subscriber receives, in order.
+    private final class EventRecorder: Sendable {
+        private let entries = Locked<[String]>([])
 
-        private func add<Value>(_ name: String, _ result: Result<Value, RequestFailure>, _ word: String) {
-            let said = if case .failure(let failure) = result { "\(failure.code)" } else { word }
-            words.withLock { $0.append("\(name): \(said)") }
+        private func add<Value>(_ name: String, _ result: Result<Value, RequestFailure>, _ label: String) {
+            let outcome = if case .failure(let failure) = result { "\(failure.code)" } else { label }
+            entries.withLock { $0.append("\(name): \(outcome)") }
         }
 
-        func asked(_ name: String) -> @Sendable (RequestResult) -> Void { { self.add(name, $0, "answer") } }
+        func requestHandler(_ name: String) -> @Sendable (RequestResult) -> Void { { self.add(name, $0, "answer") } }
         func answer(_ name: String) -> Session.WatchAnswer { { self.add(name, $0, "set") } }
         func handler(_ name: String) -> Session.WatchHandler { { self.add(name, $0, "event") } }
 
-        /// Since this was last looked at.
-        var news: [String] {
-            words.withLock { words in
-                defer { words = [] }
-                return words
+        /// Returns and clears the entries recorded since the previous access.
+        var newEntries: [String] {
+            entries.withLock { entries in
+                defer { entries = [] }
+                return entries
             }
         }
     }
 
-    /// Asks if that is needed. Says whether it was.
+    /// Joins the watch and sends a request if one is needed. Returns whether a request was sent.
     @discardableResult
     private func join(
-        _ session: Session, _ told: Told, _ name: String, within patience: Duration = .seconds(60)
+        _ session: Session, _ recorder: EventRecorder, _ name: String, within timeout: Duration = .seconds(60)
     ) throws -> Bool {
         let (id, progress) = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler(name), answer: told.answer(name))
-        let hasToAsk = progress == .unasked
-        if progress == .set { told.answer(name)(.success(())) }
-        if hasToAsk { session.submit(.get(node, watch: id), deadline: .now + patience, handler: told.asked(name)) }
-        return hasToAsk
+            on: parent, child: "node", handler: recorder.handler(name), answer: recorder.answer(name))
+        let needsRequest = progress == .unasked
+        if progress == .set { recorder.answer(name)(.success(())) }
+        if needsRequest {
+            session.submit(.get(node, watch: id), deadline: .now + timeout, handler: recorder.requestHandler(name))
+        }
+        return needsRequest
     }
 
     private func fire(_ session: Session, _ transport: RecordingTransport) throws {
@@ -64,9 +67,9 @@ import Testing
         session.core.withLock { $0.watches.count == 0 && $0.watches.bytes == 0 && $0.requests.count == 0 }
     }
 
-    /// By a task that may be cancelled, as a client's own requests are.
-    private func get(_ session: Session, _ told: Told) throws -> Task<RequestResult, Never> {
-        let id = try session.reserveWatch(on: node, by: .get, handler: told.handler("carrier"))
+    /// Sends a `get` with a watch from a cancellable task, as the client does for its own requests.
+    private func get(_ session: Session, _ recorder: EventRecorder) throws -> Task<RequestResult, Never> {
+        let id = try session.reserveWatch(on: node, by: .get, handler: recorder.handler("requester"))
         let node = node
         return Task { await session.perform(.get(node, watch: id), deadline: .now + .seconds(60)) }
     }
@@ -79,242 +82,245 @@ import Testing
         while session.core.withLock({ $0.parked.count }) < parked { await Task.yield() }
     }
 
-    @Test func oneRequestDoesForAll() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func oneRequestSetsWatchForAllSubscribers() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        let asks = try ["first", "second"].map { try join(session, told, $0) }
-        #expect(asks == [true, false])
-        #expect(told.news == [])
+        let sentRequests = try ["first", "second"].map { try join(session, recorder, $0) }
+        #expect(sentRequests == [true, false])
+        #expect(recorder.newEntries == [])
         try answer(session, transport)
-        #expect(told.news == ["first: answer", "second: set"])
-        #expect(try !join(session, told, "third"))
-        #expect(told.news == ["third: set"])
+        #expect(recorder.newEntries == ["first: answer", "second: set"])
+        #expect(try !join(session, recorder, "third"))
+        #expect(recorder.newEntries == ["third: set"])
         try fire(session, transport)
-        #expect(told.news == ["first: event", "second: event", "third: event"])
+        #expect(recorder.newEntries == ["first: event", "second: event", "third: event"])
         #expect(transport.watches.count == 1)
         #expect(hasNoWatches(session))
         session.end(.closed)
-        #expect(told.news == [])
+        #expect(recorder.newEntries == [])
     }
 
     @Test(arguments: [ZooKeeperError.Code.noNode, .notAuthorized, .throttled])
-    func whatTheServerRefusesIsRefusedToAll(_ code: ZooKeeperError.Code) throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    func serverErrorFailsAllSubscribers(_ code: ZooKeeperError.Code) throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        for name in ["first", "second"] { try join(session, told, name) }
+        for name in ["first", "second"] { try join(session, recorder, name) }
         try answer(session, transport, code)
-        #expect(told.news == ["first: \(code)", "second: \(code)"])
+        #expect(recorder.newEntries == ["first: \(code)", "second: \(code)"])
         #expect(hasNoWatches(session))
         session.end(.closed)
-        #expect(told.news == [])
+        #expect(recorder.newEntries == [])
     }
 
-    @Test func whatTheTransportRefusesIsRefusedToAll() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func transportErrorFailsAllSubscribers() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler("first"), answer: told.answer("first"))
-        // Between the place and the request.
-        #expect(try !join(session, told, "second"))
+            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
+        // The second subscriber joins after the first has reserved the watch but before it sends its request.
+        #expect(try !join(session, recorder, "second"))
         transport.refusal.withLock { $0 = Refusal(code: .invalidArgument, mayBeExecuted: false) }
-        session.submit(.get(node, watch: id), deadline: .now + .seconds(60), handler: told.asked("first"))
-        #expect(told.news == ["first: invalidArgument", "second: invalidArgument"])
+        session.submit(.get(node, watch: id), deadline: .now + .seconds(60), handler: recorder.requestHandler("first"))
+        #expect(recorder.newEntries == ["first: invalidArgument", "second: invalidArgument"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    // MARK: The one who asks gives up
+    // MARK: The requester is cancelled
 
-    @Test func aRequestThatIsCancelledBeforeItIsSentIsNoHelp() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func cancellingParkedRequestFailsFollowers() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
-        let carrier = try get(session, told)
+        let requester = try get(session, recorder)
         await count(session, parked: 1)
-        #expect(try !join(session, told, "second"))
-        carrier.cancel()
-        #expect(isCancelled(await carrier.value))
-        #expect(told.news == ["second: requestTimedOut"])
+        #expect(try !join(session, recorder, "second"))
+        requester.cancel()
+        #expect(isCancelled(await requester.value))
+        #expect(recorder.newEntries == ["second: requestTimedOut"])
         #expect(hasNoWatches(session))
         reconnect(session)
         #expect(transport.watches.isEmpty)
-        #expect(told.news == [])
+        #expect(recorder.newEntries == [])
         session.end(.closed)
     }
 
-    /// A cancellation that comes before the request is made.
-    @Test func aRequestThatIsNeverMadeIsNoHelp() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    /// The task is cancelled before the request is submitted.
+    @Test func cancellingBeforeSubmissionFailsFollowers() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        let id = try session.reserveWatch(on: node, by: .get, handler: told.handler("carrier"))
-        #expect(try !join(session, told, "second"))
+        let id = try session.reserveWatch(on: node, by: .get, handler: recorder.handler("requester"))
+        #expect(try !join(session, recorder, "second"))
         let node = node
-        let carrier = Task {
+        let requester = Task {
             withUnsafeCurrentTask { $0?.cancel() }
             return await session.perform(.get(node, watch: id), deadline: .now + .seconds(60))
         }
-        #expect(isCancelled(await carrier.value))
-        #expect(told.news == ["second: requestTimedOut"])
+        #expect(isCancelled(await requester.value))
+        #expect(recorder.newEntries == ["second: requestTimedOut"])
         #expect(transport.watches.isEmpty)
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    @Test func anotherRequestDoesAsWell() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func followerFallsBackToAnotherPendingRequest() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
-        let carrier = try get(session, told)
+        let requester = try get(session, recorder)
         await count(session, parked: 1)
-        let other = try get(session, told)
+        let other = try get(session, recorder)
         await count(session, parked: 2)
-        #expect(try !join(session, told, "second"))
-        carrier.cancel()
-        #expect(isCancelled(await carrier.value))
-        #expect(told.news == [])
+        #expect(try !join(session, recorder, "second"))
+        requester.cancel()
+        #expect(isCancelled(await requester.value))
+        #expect(recorder.newEntries == [])
         reconnect(session)
         try answer(session, transport)
         _ = await other.value
-        #expect(told.news == ["second: set"])
+        #expect(recorder.newEntries == ["second: set"])
         try fire(session, transport)
-        #expect(told.news.sorted() == ["carrier: event", "second: event"])
+        #expect(recorder.newEntries.sorted() == ["requester: event", "second: event"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    @Test func theAnswerToACancelledRequestIsForTheOthers() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func responseToCancelledRequestReachesFollowers() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        let carrier = try get(session, told)
+        let requester = try get(session, recorder)
         while transport.watches.isEmpty { await Task.yield() }
-        #expect(try !join(session, told, "second"))
-        carrier.cancel()
-        #expect(isCancelled(await carrier.value))
-        #expect(told.news == [])
-        // Whoever comes now counts on it, too.
-        #expect(try !join(session, told, "third"))
+        #expect(try !join(session, recorder, "second"))
+        requester.cancel()
+        #expect(isCancelled(await requester.value))
+        #expect(recorder.newEntries == [])
+        // A subscriber that joins now also relies on the cancelled request.
+        #expect(try !join(session, recorder, "third"))
         try answer(session, transport)
-        #expect(told.news == ["second: set", "third: set"])
+        #expect(recorder.newEntries == ["second: set", "third: set"])
         try fire(session, transport)
-        #expect(told.news == ["second: event", "third: event"])
+        #expect(recorder.newEntries == ["second: event", "third: event"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    // MARK: No answer in time
+    // MARK: The request times out
 
-    @Test func theLateAnswerIsForTheOthers() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func responseAfterTimeoutReachesFollowers() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
         let late = Promise<Void>()
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler("first"), answer: told.answer("first"))
+            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
         session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
-            told.asked("first")($0)
+            recorder.requestHandler("first")($0)
             late.resolve(())
         }
-        #expect(try !join(session, told, "second"))
+        #expect(try !join(session, recorder, "second"))
         await late.value()
-        #expect(told.news == ["first: requestTimedOut"])
+        #expect(recorder.newEntries == ["first: requestTimedOut"])
         try answer(session, transport)
-        #expect(told.news == ["second: set"])
+        #expect(recorder.newEntries == ["second: set"])
         try fire(session, transport)
-        #expect(told.news == ["second: event"])
+        #expect(recorder.newEntries == ["second: event"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    @Test func aRequestThatWaitedInVainForAConnectionIsNoHelp() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func timeoutOfParkedRequestFailsFollowers() async throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
         let late = Promise<Void>()
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler("first"), answer: told.answer("first"))
-        #expect(try !join(session, told, "second"))
+            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
+        #expect(try !join(session, recorder, "second"))
         session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
-            told.asked("first")($0)
+            recorder.requestHandler("first")($0)
             late.resolve(())
         }
         await late.value()
-        #expect(told.news.sorted() == ["first: requestTimedOut", "second: requestTimedOut"])
+        #expect(recorder.newEntries.sorted() == ["first: requestTimedOut", "second: requestTimedOut"])
         #expect(hasNoWatches(session))
         reconnect(session)
         #expect(transport.watches.isEmpty)
         session.end(.closed)
     }
 
-    // MARK: The connection, and the session
+    // MARK: Disconnects and session expiry
 
-    @Test func theConnectionIsLostBeforeTheAnswer() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func connectionLossBeforeResponseFailsAllSubscribers() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        for name in ["first", "second"] { try join(session, told, name) }
+        for name in ["first", "second"] { try join(session, recorder, name) }
         session.linkChanged(.disconnected)
-        #expect(told.news == [])
+        #expect(recorder.newEntries == [])
         try answer(session, transport, .connectionLost)
-        #expect(told.news == ["first: connectionLost", "second: connectionLost"])
+        #expect(recorder.newEntries == ["first: connectionLost", "second: connectionLost"])
         #expect(hasNoWatches(session))
         reconnect(session)
-        let asks = try ["first", "second"].map { try join(session, told, $0) }
-        #expect(asks == [true, false])
+        let sentRequests = try ["first", "second"].map { try join(session, recorder, $0) }
+        #expect(sentRequests == [true, false])
         try answer(session, transport)
-        #expect(told.news == ["first: answer", "second: set"])
+        #expect(recorder.newEntries == ["first: answer", "second: set"])
         session.end(.closed)
-        #expect(told.news == ["first: closed", "second: closed"])
+        #expect(recorder.newEntries == ["first: closed", "second: closed"])
     }
 
-    /// What has become of it meanwhile is told in no particular order.
-    @Test func aWatchOfTheLastConnectionIsAskedForAgain() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    /// After a reconnect, the server reports missed changes in no particular order.
+    @Test func watchFromPreviousConnectionIsRequestedAgain() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        try join(session, told, "first")
+        try join(session, recorder, "first")
         try answer(session, transport)
         session.linkChanged(.disconnected)
-        let asks = try ["second", "third"].map { try join(session, told, $0) }
-        #expect(asks == [true, false])
+        let sentRequests = try ["second", "third"].map { try join(session, recorder, $0) }
+        #expect(sentRequests == [true, false])
         reconnect(session)
         try #require(transport.watches.count == 2)
-        #expect(told.news == ["first: answer"])
-        // It was deleted: that is no news to those who are about to read it.
+        #expect(recorder.newEntries == ["first: answer"])
+        // The znode was deleted. Subscribers with a pending read do not get the event, because the response reports it.
         try fire(session, transport)
-        #expect(told.news == ["first: event"])
+        #expect(recorder.newEntries == ["first: event"])
         try answer(session, transport, .noNode)
-        #expect(told.news == ["second: noNode", "third: noNode"])
+        #expect(recorder.newEntries == ["second: noNode", "third: noNode"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }
 
-    @Test func theEndOfTheSessionIsToldToEachOnce() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func sessionEndNotifiesEachHandlerOnce() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        for name in ["first", "second"] { try join(session, told, name) }
+        for name in ["first", "second"] { try join(session, recorder, name) }
         let id = try #require(transport.watches.first).id
         session.linkChanged(.expired)
-        #expect(told.news.sorted() == ["first: sessionExpired", "first: sessionExpired", "second: sessionExpired"])
-        // The answer comes too late, or a failure for want of one.
+        #expect(
+            recorder.newEntries.sorted() == [
+                "first: sessionExpired", "first: sessionExpired", "second: sessionExpired",
+            ])
+        // A late response is ignored, as a late failure would be.
         session.complete(id, .success(.data([], Stat())))
         try fire(session, transport)
-        #expect(told.news == [])
+        #expect(recorder.newEntries == [])
         #expect(hasNoWatches(session))
-        #expect(throws: RequestFailure(.sessionExpired, wasNeverSent: true)) { try join(session, told, "third") }
-        #expect(told.news == [])
+        #expect(throws: RequestFailure(.sessionExpired, wasNeverSent: true)) { try join(session, recorder, "third") }
+        #expect(recorder.newEntries == [])
     }
 
-    // MARK: The others give up
+    // MARK: Followers unsubscribe
 
-    @Test func whoHasGivenUpHearsOfNoEvent() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func unsubscribedHandlerReceivesNoEvent() throws {
+        let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
-        try join(session, told, "first")
+        try join(session, recorder, "first")
         let (second, _) = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler("second"), answer: told.answer("second"))
+            on: parent, child: "node", handler: recorder.handler("second"), answer: recorder.answer("second"))
         session.forgetWatch(second)
         try answer(session, transport)
         let third = try session.joinWatch(
-            on: parent, child: "node", handler: told.handler("third"), answer: told.answer("third"))
+            on: parent, child: "node", handler: recorder.handler("third"), answer: recorder.answer("third"))
         #expect(third.progress == .set)
         session.forgetWatch(third.id)
-        #expect(told.news == ["first: answer", "second: set"])
+        #expect(recorder.newEntries == ["first: answer", "second: set"])
         try fire(session, transport)
-        #expect(told.news == ["first: event"])
+        #expect(recorder.newEntries == ["first: event"])
         #expect(hasNoWatches(session))
         session.end(.closed)
     }

@@ -6,7 +6,7 @@ import Testing
 @Suite struct WatchTableTests {
     private let path = NodePath(unchecked: "/locks/one")
 
-    /// Calls of handlers.
+    /// Records which handlers were called.
     private final class Calls: Sendable {
         let events = Locked<[Int]>([])
 
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func aPathIsCountedOnceForEachListOfThePacket() throws {
+    @Test func pathIsCountedOncePerWatchList() throws {
         var table = WatchTable(prefixLength: 4)
         let first = try #require(table.insert(path: path, list: .data) { _ in })
         let bytes = table.bytes
@@ -40,7 +40,7 @@ import Testing
         #expect(table.bytes == bytes)
     }
 
-    @Test func aChildIsTheSameByItsNameAndByItsPath() throws {
+    @Test func childNameAndFullPathIdentifySameWatch() throws {
         var table = WatchTable(prefixLength: 4)
         let named = try #require(table.insert(path: NodePath(unchecked: "/locks"), child: "one", list: .data) { _ in })
         let whole = try #require(table.insert(path: path, list: .data) { _ in })
@@ -52,7 +52,7 @@ import Testing
         let root = try #require(table.insert(path: .root, list: .data) { _ in })
         #expect(Set([named.key, top.key, root.key]).count == 3)
         #expect(table.bytes == 18 + (8 + 6) + (8 + 1))
-        // Two spellings of the same letter.
+        // The composed and decomposed Unicode forms of the same letter.
         let composed = try #require(table.insert(path: .root, child: "\u{e9}", list: .data) { _ in })
         let decomposed = try #require(table.insert(path: .root, child: "e\u{301}", list: .data) { _ in })
         #expect(composed.key != decomposed.key)
@@ -61,7 +61,7 @@ import Testing
         #expect(table.bytes == 0)
     }
 
-    @Test func anEventBeforeTheAnswerIsNotForTheOneWhoIsAsking() throws {
+    @Test func eventIsNotDeliveredToSubscriberAwaitingResponse() throws {
         var table = WatchTable(prefixLength: 0)
         let calls = Calls()
         let handler1 = calls.handler(1)
@@ -71,17 +71,17 @@ import Testing
         let second = try #require(table.insert(path: path, list: .data) { handler2($0) })
         fire(&table, first)
         #expect(calls.all == [1])
-        // Its own answer sets the watch again, under the same name.
+        // The response to the second subscriber's request sets the watch again, under the same key.
         table.settle(second, failure: nil)
         fire(&table, second)
         #expect(calls.all == [1, 2])
         #expect(table.count == 0)
     }
 
-    @Test func thoseWhoComeAndGoShareOneWatch() throws {
+    @Test func successiveSubscribersReuseOneWatch() throws {
         var table = WatchTable(prefixLength: 0)
         for _ in 0..<1000 {
-            let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("told") })
+            let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
             table.settle(id, failure: nil)
             table.forget(id)
         }
@@ -97,24 +97,24 @@ import Testing
     }
 
     private func join(
-        _ table: inout WatchTable, _ handler: @escaping Session.WatchHandler = { _ in Issue.record("told") }
+        _ table: inout WatchTable, _ handler: @escaping Session.WatchHandler = { _ in Issue.record("unexpected event") }
     ) throws -> (id: WatchID, progress: WatchTable.Progress) {
         let place = table.join(path: path, list: .data, handler: handler, answer: { _ in })
         return try #require(place)
     }
 
-    @Test func whoJoinsAWatchThatIsSetNeedsNoRequest() throws {
+    @Test func joiningExistingWatchNeedsNoRequest() throws {
         var table = WatchTable(prefixLength: 0)
         let calls = Calls()
         let (handler1, handler2, handler3) = (calls.handler(1), calls.handler(2), calls.handler(3))
-        // Nobody has asked before.
+        // No request has been sent for this watch yet.
         let first = try join(&table, handler1)
         #expect(first.progress == .unasked)
-        // Then there is no answer yet: it is for both.
+        // The response has not arrived yet, so both subscribers share it.
         let early = try join(&table, handler2)
         #expect(early.progress == .asked)
-        let told = table.settle(first.id, failure: nil)
-        #expect(told.count == 1)
+        let notified = table.settle(first.id, failure: nil)
+        #expect(notified.count == 1)
         let second = try join(&table, handler3)
         #expect(second.progress == .set)
         fire(&table, first.id)
@@ -124,51 +124,51 @@ import Testing
         #expect(late.progress == .unasked)
     }
 
-    @Test func whoCountsOnARequestThatFailsIsTold() throws {
+    @Test func followerIsNotifiedWhenSharedRequestFails() throws {
         var table = WatchTable(prefixLength: 0)
         for failure in [ZooKeeperError.Code.noNode, .connectionLost] {
-            let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("told") })
+            let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
             let second = try join(&table)
             #expect(second.progress == .asked)
-            let told = table.settle(first, failure: failure)
-            #expect(told.count == 1)
+            let notified = table.settle(first, failure: failure)
+            #expect(notified.count == 1)
             #expect(table.count == 0)
             #expect(table.bytes == 0)
         }
     }
 
-    @Test func whoCountsOnARequestThatIsNeverSentIsTold() throws {
+    @Test func followerIsNotifiedWhenSharedRequestIsNeverSent() throws {
         var table = WatchTable(prefixLength: 0)
         let first = try #require(table.insert(path: path, list: .data) { _ in })
         let second = try #require(table.insert(path: path, list: .data) { _ in })
         let third = try join(&table)
         #expect(third.progress == .asked)
-        // There is another.
+        // The second request is still pending, so the follower keeps waiting.
         let early = table.withdraw(first)
         #expect(early.isEmpty)
-        let told = table.withdraw(second)
-        #expect(told.count == 1)
+        let notified = table.withdraw(second)
+        #expect(notified.count == 1)
         #expect(table.count == 0)
     }
 
-    @Test func whoHasLostInterestDoesNotMatter() throws {
+    @Test func unsubscribingDoesNotAffectOtherSubscribers() throws {
         var table = WatchTable(prefixLength: 0)
         let calls = Calls()
         let handler2 = calls.handler(2)
-        // Whoever asks is gone, but the answer comes.
-        let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("told") })
+        // The subscriber that sent the request unsubscribes, but the response still arrives.
+        let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
         let second = try join(&table, handler2)
         let third = try join(&table)
         table.forget(first)
         table.forget(third.id)
-        let told = table.settle(first, failure: nil)
-        #expect(told.count == 2)
+        let notified = table.settle(first, failure: nil)
+        #expect(notified.count == 2)
         fire(&table, second.id)
         #expect(calls.all == [2])
         #expect(table.count == 0)
     }
 
-    @Test func aWatchOfAnEarlierConnectionIsNotJoined() throws {
+    @Test func watchFromEarlierConnectionNeedsNewRequest() throws {
         var table = WatchTable(prefixLength: 0)
         let calls = Calls()
         let (handler1, handler2, handler3) = (calls.handler(1), calls.handler(2), calls.handler(3))
@@ -185,7 +185,7 @@ import Testing
         #expect(table.count == 0)
     }
 
-    @Test func anotherListIsAnotherWatch() throws {
+    @Test func watchesInDifferentListsAreNotShared() throws {
         var table = WatchTable(prefixLength: 0)
         let exists = try #require(table.insert(path: path, list: .exists) { _ in })
         table.settle(exists, failure: nil)
@@ -193,9 +193,9 @@ import Testing
         #expect(get.progress == .unasked)
     }
 
-    @Test func aForgottenWatchStillCounts() throws {
+    @Test func unsubscribedWatchUsesBudgetUntilItFires() throws {
         var table = WatchTable(prefixLength: 0)
-        let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("told") })
+        let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
         table.forget(id)
         table.settle(id, failure: nil)
         #expect(table.bytes > 0)
@@ -208,7 +208,7 @@ import Testing
         let ids = try (0..<4).map { number in
             try #require(table.insert(path: .root, child: "n\(number)", list: .exists) { _ in })
         }
-        // The last one is still being asked for.
+        // The request for the last watch is still pending.
         for id in ids.dropLast() { table.settle(id, failure: .noNode) }
         for id in ids.dropFirst() { table.forget(id) }
         #expect(table.unused(atMost: 1).count == 1)
@@ -220,7 +220,7 @@ import Testing
         #expect(again.key != ids[1].key)
     }
 
-    @Test func whatWasNeverSentDoesNotCount() throws {
+    @Test func withdrawnWatchUsesNoBudget() throws {
         var table = WatchTable(prefixLength: 0)
         let id = try #require(table.insert(path: path, list: .data) { _ in })
         table.withdraw(id)
@@ -228,7 +228,7 @@ import Testing
         #expect(table.bytes == 0)
     }
 
-    @Test func aFailedRequestLeavesNoWatchExceptAnExistsOnNothing() throws {
+    @Test func failedRequestSetsNoWatchExceptExistsOnMissingNode() throws {
         var table = WatchTable(prefixLength: 0)
         let get = try #require(table.insert(path: path, list: .data) { _ in })
         let exists = try #require(table.insert(path: path, list: .exists) { _ in })
@@ -241,7 +241,7 @@ import Testing
         #expect(table.count == 0)
     }
 
-    @Test func oneWatchTooManyIsRefused() async {
+    @Test func watchExceedingBudgetIsRejected() async {
         var table = WatchTable(prefixLength: 0)
         var count = 0
         while table.insert(
@@ -249,12 +249,12 @@ import Testing
             != nil
         {
             count += 1
-            // Others need the thread, too.
+            // Yield so that other tests can use the thread.
             if count.isMultiple(of: 1000) { await Task.yield() }
         }
         #expect(table.bytes <= WatchTable.byteBudget)
         #expect(count > 10_000)
-        // One that adds nothing to the packet is still welcome.
+        // A watch that does not grow the packet is still accepted.
         #expect(table.insert(path: NodePath(unchecked: "/locks/a-rather-long-name/0"), list: .data) { _ in } != nil)
         #expect(table.removeAll().count == count + 1)
         #expect(table.count == 0)
@@ -263,7 +263,7 @@ import Testing
 
 extension WatchTable {
     fileprivate mutating func allFired(_ id: WatchID) -> [Handler] {
-        guard let told = fired(id) else { return [] }
-        return (told.first.map { [$0] } ?? []) + told.others
+        guard let notified = fired(id) else { return [] }
+        return (notified.first.map { [$0] } ?? []) + notified.others
     }
 }

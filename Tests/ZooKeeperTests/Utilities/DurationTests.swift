@@ -20,9 +20,9 @@ import Testing
         #expect(duration.milliseconds == expected)
     }
 
-    /// The order is kept behind a timer that is further away than the kernel can be told.
+    /// Timers still fire in order when another timer's deadline is too distant for the kernel to represent.
     @Test(.timeLimit(.minutes(5)), arguments: [Duration.seconds(Int64.max), .seconds(Int64.max) * 2])
-    func timersOfAnyLength(duration: Duration) async {
+    func extremeDeadlinesDoNotBlockOtherTimers(duration: Duration) async {
         let never = TimerThread.shared.schedule(at: .now + duration) { Issue.record("fired") }
         let fired = Promise<Void>()
         TimerThread.shared.schedule(at: .now + .milliseconds(20)) { fired.resolve(()) }

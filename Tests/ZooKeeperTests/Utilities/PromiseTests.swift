@@ -4,7 +4,7 @@ import Testing
 @testable import ZooKeeper
 
 @Suite struct PromiseTests {
-    @Test func everybodyGetsTheFirstValue() async {
+    @Test func allWaitersReceiveFirstResolvedValue() async {
         let promise = Promise<Int>()
         async let first = promise.value()
         async let second = promise.valueUnlessCancelled()
@@ -16,7 +16,7 @@ import Testing
         #expect(promise.current == 1)
     }
 
-    @Test func cancellationAndResolutionRaceOverAndOver() async {
+    @Test func cancellationRacingWithResolutionReturnsValueOrNil() async {
         for _ in 0..<2000 {
             let promise = Promise<Int>()
             let waiter = Task { await promise.valueUnlessCancelled() }
@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test func aCancelledTaskGetsNothing() async {
+    @Test func cancelledTaskReceivesNil() async {
         let promise = Promise<Int>()
         let waiter = Task {
             withUnsafeCurrentTask { $0?.cancel() }
@@ -43,7 +43,7 @@ import Testing
         let promise = Promise<[Int]>()
         let fired = Locked<[Int]>([])
         let start = ContinuousClock.now
-        // On the timers' own thread, where none fires before all are there.
+        // Schedule from the timer thread, so that no timer fires before all of them have been scheduled.
         TimerThread.shared.schedule(at: start) {
             let cancelled = TimerThread.shared.schedule(at: start + .milliseconds(20)) {
                 fired.withLock { $0.append(99) }

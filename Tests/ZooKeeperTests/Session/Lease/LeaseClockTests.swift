@@ -2,7 +2,8 @@ import Testing
 
 @testable import ZooKeeper
 
-/// Times in seconds, with a session timeout of 12 s: the relay allowance is 3 s, two proofs have to be 1 s apart.
+/// Times are in seconds. With the session timeout of 12 s, the relay allowance is 3 s, and two quorum writes must be 1
+/// s apart to confirm a lease.
 @Suite struct LeaseClockTests {
     struct Moment: InstantProtocol {
         var seconds: Double
@@ -11,14 +12,14 @@ import Testing
         static func < (lhs: Moment, rhs: Moment) -> Bool { lhs.seconds < rhs.seconds }
     }
 
-    struct Story {
+    struct Timeline {
         var clock: LeaseClock<Moment>
 
-        init(timeout: Double = 12, tick: Duration? = nil, rules: LeaseClock<Moment>.Rules = .sound) {
+        init(timeout: Double = 12, tick: Duration? = nil, bugs: LeaseClock<Moment>.Rules = .sound) {
             var configuration = LeaseClock<Moment>.Configuration()
             configuration.drift = 0
             configuration.tick = tick
-            clock = LeaseClock(timeout: .seconds(timeout), configuration: configuration, rules: rules)
+            clock = LeaseClock(timeout: .seconds(timeout), configuration: configuration, rules: bugs)
         }
 
         mutating func connect(downAt: Double, timeout: Double = 12) {
@@ -34,130 +35,130 @@ import Testing
         var validUntil: Double? { clock.validUntil?.seconds }
         var confirmedUntil: Double? { clock.confirmedUntil?.seconds }
 
-        /// Connected at 0, and reading every second since.
-        static func lively(until end: Int, rules: LeaseClock<Moment>.Rules = .sound) -> Story {
-            var story = Story(rules: rules)
-            story.connect(downAt: 0)
-            for second in 1...end { story.read(Double(second), Double(second) + 0.1) }
-            return story
+        /// Returns a session that connected at time 0 and has read once a second since then.
+        static func active(until end: Int, bugs: LeaseClock<Moment>.Rules = .sound) -> Timeline {
+            var timeline = Timeline(bugs: bugs)
+            timeline.connect(downAt: 0)
+            for second in 1...end { timeline.read(Double(second), Double(second) + 0.1) }
+            return timeline
         }
     }
 
-    @Test func nothingIsBelievedWithoutAProof() {
-        let story = Story.lively(until: 20)
-        #expect(story.validUntil == nil)
-        #expect(story.confirmedUntil == nil)
+    @Test func readsAloneDoNotEstablishLease() {
+        let timeline = Timeline.active(until: 20)
+        #expect(timeline.validUntil == nil)
+        #expect(timeline.confirmedUntil == nil)
     }
 
-    @Test func theFirstProofAfterTheHandshakeCountsFromBeforeTheHandshake() {
-        var story = Story()
-        story.connect(downAt: 5)
-        story.write(5.5, 5.6)
-        #expect(story.validUntil == 17)
-        #expect(story.confirmedUntil == 17)
+    @Test func firstQuorumWriteMeasuresLeaseFromBeforeHandshake() {
+        var timeline = Timeline()
+        timeline.connect(downAt: 5)
+        timeline.write(5.5, 5.6)
+        #expect(timeline.validUntil == 17)
+        #expect(timeline.confirmedUntil == 17)
     }
 
-    @Test func oneProofOfALivelySessionIsProvisional() {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        // Answered by 20.5 - 4: what was asked at 16.
-        #expect(story.validUntil == 28)
-        #expect(story.confirmedUntil == 12)
+    @Test func singleQuorumWriteGivesActiveSessionProvisionalLease() {
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        // The latest request that completed by 20.5 - 4 was sent at 16.
+        #expect(timeline.validUntil == 28)
+        #expect(timeline.confirmedUntil == 12)
     }
 
-    /// Otherwise a free lock would wait for a second proof whenever the last write was some half a timeout ago: for a job that runs every ten seconds,
-    /// each time.
-    @Test(arguments: [0.5, 2, 4, 5, 6, 7, 8, 9, 10, 12, 20, 60]) func oneProofWillDoHoweverLongTheLastWriteIsAgo(
+    /// Otherwise, acquiring a free lock would wait for a second quorum write whenever the last write was about half a
+    /// timeout ago. A job that runs every ten seconds would wait every time.
+    @Test(arguments: [0.5, 2, 4, 5, 6, 7, 8, 9, 10, 12, 20, 60]) func singleQuorumWriteAllowsGrantAfterAnyIdleTime(
         idle: Double
     ) {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        story.write(21.7, 21.8)
-        for read in stride(from: 22.0, to: 21.8 + idle, by: 2) { story.read(read, read + 0.1) }
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        timeline.write(21.7, 21.8)
+        for read in stride(from: 22.0, to: 21.8 + idle, by: 2) { timeline.read(read, read + 0.1) }
         let start = 21.8 + idle
-        var held = story
-        story.clock.answered(
+        var held = timeline
+        timeline.clock.answered(
             from: Moment(seconds: start), to: Moment(seconds: start + 0.1), isProof: true, least: .seconds(2))
-        #expect(story.validUntil ?? 0 > start + 0.1 + 2)
-        // What is held already goes by the stronger evidence, for as long as there is some.
+        #expect(timeline.validUntil ?? 0 > start + 0.1 + 2)
+        // An existing holder relies on the confirmed lease for as long as it lasts.
         held.write(start, start + 0.1)
         if [7, 8].contains(idle) { #expect(held.validUntil == 30) }
     }
 
-    @Test func theSecondProofConfirmsTheFirst() {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        story.write(21.5, 21.7)
-        #expect(story.confirmedUntil == 12)
-        story.write(21.7, 21.8)
-        // The first proof was sent at 20.5; answered by 17.5: what was asked at 17.
-        #expect(story.confirmedUntil == 29)
-        #expect(story.validUntil == 29)
+    @Test func secondQuorumWriteConfirmsFirst() {
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        timeline.write(21.5, 21.7)
+        #expect(timeline.confirmedUntil == 12)
+        timeline.write(21.7, 21.8)
+        // The first quorum write was sent at 20.5. The latest request that completed by 17.5 was sent at 17.
+        #expect(timeline.confirmedUntil == 29)
+        #expect(timeline.validUntil == 29)
     }
 
-    @Test func aRunningLeaseIsStretchedByConfirmationOnly() {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        for second in 21...24 { story.read(Double(second), Double(second) + 0.1) }
-        story.write(24.5, 24.6)
-        #expect(story.validUntil == 29)
+    @Test func validLeaseIsExtendedOnlyByConfirmation() {
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        for second in 21...24 { timeline.read(Double(second), Double(second) + 0.1) }
+        timeline.write(24.5, 24.6)
+        #expect(timeline.validUntil == 29)
     }
 
-    @Test func aKnownTickMakesTheAllowanceSmaller() {
-        var story = Story(tick: .seconds(2))
-        #expect(story.clock.relayAllowance == .seconds(1))
-        story.connect(downAt: 0)
-        for second in 1...20 { story.read(Double(second), Double(second) + 0.1) }
-        story.write(20.5, 20.6)
-        #expect(story.validUntil == 30)
+    @Test func knownTickReducesRelayAllowance() {
+        var timeline = Timeline(tick: .seconds(2))
+        #expect(timeline.clock.relayAllowance == .seconds(1))
+        timeline.connect(downAt: 0)
+        for second in 1...20 { timeline.read(Double(second), Double(second) + 0.1) }
+        timeline.write(20.5, 20.6)
+        #expect(timeline.validUntil == 30)
     }
 
-    @Test func aTickOfMoreThanHalfTheTimeoutIsNotBelieved() {
-        #expect(Story(tick: .seconds(60)).clock.relayAllowance == .seconds(3))
+    @Test func tickLongerThanHalfTimeoutIsCapped() {
+        #expect(Timeline(tick: .seconds(60)).clock.relayAllowance == .seconds(3))
     }
 
-    @Test func afterASilenceOneProofIsNotEnough() {
-        var story = Story()
-        story.connect(downAt: 0)
-        story.read(1, 1.1)
-        story.write(20, 20.1)
-        #expect(story.validUntil == 12)
-        story.write(22, 22.1)
-        #expect(story.validUntil == 13)
-        story.write(25, 25.1)
-        #expect(story.validUntil == 32)
+    @Test func singleQuorumWriteDoesNotExtendLeaseAfterInactivity() {
+        var timeline = Timeline()
+        timeline.connect(downAt: 0)
+        timeline.read(1, 1.1)
+        timeline.write(20, 20.1)
+        #expect(timeline.validUntil == 12)
+        timeline.write(22, 22.1)
+        #expect(timeline.validUntil == 13)
+        timeline.write(25, 25.1)
+        #expect(timeline.validUntil == 32)
     }
 
-    @Test func aReconnectCountsFromWhenThereWasSurelyNoConnection() {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        story.clock.disconnected()
-        story.clock.sawNoConnection(at: Moment(seconds: 23))
-        story.clock.connected(timeout: .seconds(12))
-        #expect(story.validUntil == 28)
-        story.write(24, 24.1)
-        #expect(story.confirmedUntil == 35)
+    @Test func reconnectMeasuresLeaseFromLastKnownDisconnectedTime() {
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        timeline.clock.disconnected()
+        timeline.clock.sawNoConnection(at: Moment(seconds: 23))
+        timeline.clock.connected(timeout: .seconds(12))
+        #expect(timeline.validUntil == 28)
+        timeline.write(24, 24.1)
+        #expect(timeline.confirmedUntil == 35)
     }
 
-    @Test func answersWithoutAConnectionDoNotCount() {
-        var story = Story.lively(until: 20)
-        story.clock.disconnected()
-        story.write(20.9, 21.1)
-        #expect(story.validUntil == nil)
+    @Test func responsesWhileDisconnectedAreIgnored() {
+        var timeline = Timeline.active(until: 20)
+        timeline.clock.disconnected()
+        timeline.write(20.9, 21.1)
+        #expect(timeline.validUntil == nil)
     }
 
-    @Test func aShorterTimeoutShortensWhatIsBelieved() {
-        var story = Story.lively(until: 20)
-        story.write(20.5, 20.6)
-        story.clock.disconnected()
-        story.clock.connected(timeout: .seconds(6))
-        #expect(story.validUntil == 22)
-        story.clock.disconnected()
-        story.clock.connected(timeout: .seconds(12))
-        #expect(story.validUntil == 22)
+    @Test func shorterNegotiatedTimeoutShortensLease() {
+        var timeline = Timeline.active(until: 20)
+        timeline.write(20.5, 20.6)
+        timeline.clock.disconnected()
+        timeline.clock.connected(timeout: .seconds(6))
+        #expect(timeline.validUntil == 22)
+        timeline.clock.disconnected()
+        timeline.clock.connected(timeout: .seconds(12))
+        #expect(timeline.validUntil == 22)
     }
 
-    @Test func theDriftShortensTheLease() {
+    @Test func clockDriftShortensLease() {
         var configuration = LeaseClock<Moment>.Configuration()
         configuration.drift = 0.25
         var clock = LeaseClock<Moment>(timeout: .seconds(12), configuration: configuration)
@@ -167,25 +168,25 @@ import Testing
         #expect(clock.validUntil == Moment(seconds: 9))
     }
 
-    @Test func thousandsOfAnswersTakeLittleRoomAndMakeTheLeaseLittleShorter() {
-        var story = Story()
-        story.connect(downAt: 0)
-        for count in 1...40_000 { story.read(Double(count) / 1000, Double(count) / 1000 + 0.0005) }
-        #expect(story.clock.activities.count <= 66)
-        story.write(40.5, 40.6)
-        let until = story.validUntil ?? 0
+    @Test func responseHistoryIsBoundedAndBarelyShortensLease() {
+        var timeline = Timeline()
+        timeline.connect(downAt: 0)
+        for count in 1...40_000 { timeline.read(Double(count) / 1000, Double(count) / 1000 + 0.0005) }
+        #expect(timeline.clock.activities.count <= 66)
+        timeline.write(40.5, 40.6)
+        let until = timeline.validUntil ?? 0
         #expect(until <= 48.5 && until > 48.5 - 0.4)
     }
 
-    @Test(arguments: [0, 1, 2, 3]) func everyRuleLeftOutMakesTheLeaseLonger(rule: Int) {
-        func until(_ rules: LeaseClock<Moment>.Rules) -> Double {
-            var story = Story.lively(until: 20, rules: rules)
-            if rule != 2 { story.write(20.5, 20.6) }
-            story.read(21, 24)
-            return (rule == 0 ? story.confirmedUntil : story.validUntil) ?? 0
+    @Test(arguments: [0, 1, 2, 3]) func everyInjectedBugLengthensLease(bug: Int) {
+        func until(_ bugs: LeaseClock<Moment>.Rules) -> Double {
+            var timeline = Timeline.active(until: 20, bugs: bugs)
+            if bug != 2 { timeline.write(20.5, 20.6) }
+            timeline.read(21, 24)
+            return (bug == 0 ? timeline.confirmedUntil : timeline.validUntil) ?? 0
         }
         var broken = LeaseClock<Moment>.Rules.sound
-        switch rule {
+        switch bug {
         case 0: broken.confirmsByTwoProofs = false
         case 1: broken.countsFromTheStart = false
         case 2: broken.provesByWritesOnly = false

@@ -6,17 +6,17 @@ import Testing
 @testable import ZooKeeper
 
 @Suite(.light) struct SessionLeaseTests {
-    /// Has no connection, and counts who asks for one.
-    private final class Unconnected: Transport {
-        private let looks = Locked(0)
-        let wasLookedAtThrice = Promise<Void>()
+    /// A transport that never connects and counts how often its connection state is checked.
+    private final class DisconnectedTransport: Transport {
+        private let checks = Locked(0)
+        let wasCheckedThreeTimes = Promise<Void>()
 
         var hasNoConnection: Bool {
-            let count = looks.withLock { looks in
-                looks += 1
-                return looks
+            let count = checks.withLock { checks in
+                checks += 1
+                return checks
             }
-            if count == 3 { wasLookedAtThrice.resolve(()) }
+            if count == 3 { wasCheckedThreeTimes.resolve(()) }
             return true
         }
 
@@ -25,48 +25,50 @@ import Testing
         func close() {}
     }
 
-    /// Otherwise the first lock of a client that had to wait for its servers is lost soon after, or waits although it is free.
-    @Test func theTimeBeforeTheFirstConnectionDoesNotCount() async throws {
-        let (transport, timeout) = (Unconnected(), Duration.seconds(1))
+    /// Otherwise, a client that had to wait for its servers would lose its first lock soon after acquiring it, or would
+    /// wait even though the lock is free.
+    @Test func timeBeforeFirstConnectionDoesNotShortenLease() async throws {
+        let (transport, timeout) = (DisconnectedTransport(), Duration.seconds(1))
         let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         let began = Uptime.now
-        await transport.wasLookedAtThrice.value()
+        await transport.wasCheckedThreeTimes.value()
         session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         let floor = session.core.withLock { $0.lease.clock.floor }
         #expect(try #require(floor) > began)
         session.end(.closed)
     }
 
-    /// Otherwise nothing would prove the session for a while, and a lock whose znode this client may not read would be lost.
-    @Test func aProofThatMeetsAReleaseIsMadeAgain() async throws {
+    /// Otherwise, no heartbeat would renew the lease for a while, and the client would lose a lock whose znode it
+    /// cannot read.
+    @Test func heartbeatThatRacesWithReleaseIsRetried() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.seconds(4))
         let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
-        func proofs(of path: String) -> [RequestID] {
+        func heartbeats(of path: String) -> [RequestID] {
             transport.requests.withLock { requests in
                 requests.compactMap { request, id in
                     if case .commit([.check(NodePath(unchecked: path), version: nil)]) = request { id } else { nil }
                 }
             }
         }
-        func proof(of path: String) async -> RequestID {
+        func firstHeartbeat(of path: String) async -> RequestID {
             while true {
-                if let id = proofs(of: path).first { return id }
+                if let id = heartbeats(of: path).first { return id }
                 await Task.yield()
             }
         }
-        var refusal = Refusal(code: .notAuthorized, mayBeExecuted: false, failedOperation: 0)
+        var error = Refusal(code: .notAuthorized, mayBeExecuted: false, failedOperation: 0)
         _ = session.keepProven(NodePath(unchecked: "/a/unreadable"), onEnd: { _ in })
-        session.complete(await proof(of: "/a/unreadable"), .failure(refusal))
-        session.complete(await proof(of: "/a"), .success(.committed([])))
+        session.complete(await firstHeartbeat(of: "/a/unreadable"), .failure(error))
+        session.complete(await firstHeartbeat(of: "/a"), .success(.committed([])))
 
         let other = session.keepProven(NodePath(unchecked: "/b/released"), onEnd: nil)
-        let late = await proof(of: "/b/released")
+        let late = await firstHeartbeat(of: "/b/released")
         session.stopProving(other)
-        refusal.code = .noNode
-        #expect(proofs(of: "/a").count == 1)
-        session.complete(late, .failure(refusal))
-        #expect(proofs(of: "/a").count == 2)
+        error.code = .noNode
+        #expect(heartbeats(of: "/a").count == 1)
+        session.complete(late, .failure(error))
+        #expect(heartbeats(of: "/a").count == 2)
         session.end(.closed)
     }
 }

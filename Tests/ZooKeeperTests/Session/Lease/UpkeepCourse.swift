@@ -1,26 +1,28 @@
 @testable import ZooKeeper
 
-/// A session of twelve seconds that asks when its upkeep says so. Its servers answer in order. Times are in seconds.
+/// Simulates a session with a 12 s timeout that sends renewal requests when they are due, to servers that respond in
+/// order. Times are in seconds.
 struct UpkeepCourse {
     private struct Request {
         var sent: Double
         var isWrite: Bool
-        var isUpkeep: Bool
+        var isRenewal: Bool
     }
 
     var upkeep: Session.Upkeep
     private(set) var now = 0.0
-    /// When a holder was told to stop.
+    /// When a holder was first notified to stop.
     var lost: Double?
-    /// How many proofs the upkeep has made.
+    /// The number of heartbeats sent so far.
     private(set) var proofs = 0
 
     private let start = Uptime.now
-    /// How long the servers take for an answer.
+    /// The servers' response time.
     private let latency: Double
-    private var underway: [Request] = []
-    private var standstill = 0.0..<0.0
-    /// When the timer fires. As in a session, the answers to the program's own requests do not set it.
+    private var inFlight: [Request] = []
+    private var serverPause = 0.0..<0.0
+    /// When the renewal timer fires. As in a real session, responses to the application's own requests do not
+    /// reschedule it.
     private var timer = 0.0
 
     init(stopMargin: Duration? = nil, latency: Double = 0.01) {
@@ -33,7 +35,7 @@ struct UpkeepCourse {
         upkeep.lastQuestion = start
     }
 
-    /// Two locks that were held briefly, and then nothing for so long.
+    /// Creates a session that held two locks briefly and was then idle for the given number of seconds.
     init(idleFor seconds: Double, latency: Double = 0.01) {
         self.init(latency: latency)
         for time in [0.1, 13.2, 14.4] {
@@ -43,13 +45,13 @@ struct UpkeepCourse {
         pass(until: 14.4 + seconds)
     }
 
-    /// Whether something may begin at once.
+    /// Whether enough lease time remains to grant a lock immediately.
     var mayBegin: Bool { upkeep.standing.isValid(at: at(now)) }
 
     mutating func addNode(isHeld: Bool) {
-        var provenNode = Session.ProvenNode(node: .root)
-        if isHeld { provenNode.onEnd = { _ in } }
-        _ = upkeep.add(provenNode)
+        var monitoredNode = Session.ProvenNode(node: .root)
+        if isHeld { monitoredNode.onEnd = { _ in } }
+        _ = upkeep.add(monitoredNode)
         timer = min(timer, due)
     }
 
@@ -57,15 +59,15 @@ struct UpkeepCourse {
 
     mutating func pass(until end: Double) {
         while true {
-            let answer = underway.first.map(answerTime) ?? .infinity
-            now = max(now, min(timer, answer, end))
+            let nextResponse = inFlight.first.map(responseTime) ?? .infinity
+            now = max(now, min(timer, nextResponse, end))
             if let deadline = upkeep.deadline, deadline <= at(now) { lost = lost ?? now }
-            if answer <= now {
-                let request = underway.removeFirst()
+            if nextResponse <= now {
+                let request = inFlight.removeFirst()
                 upkeep.answered(from: at(request.sent), to: at(now), isProof: request.isWrite)
-                if request.isWrite, request.isUpkeep { (upkeep.isProofUnderway, timer) = (false, min(timer, due)) }
+                if request.isWrite, request.isRenewal { (upkeep.isProofUnderway, timer) = (false, min(timer, due)) }
             } else if now < end {
-                if due <= now { ask() }
+                if due <= now { sendRenewalRequest() }
                 timer = due
             } else {
                 return
@@ -73,40 +75,40 @@ struct UpkeepCourse {
         }
     }
 
-    /// Writes something of the program's, and waits for the answer.
+    /// Sends an application write and waits for the response.
     mutating func write() {
-        let request = Request(sent: now, isWrite: true, isUpkeep: false)
-        underway.append(request)
-        pass(until: answerTime(request))
+        let request = Request(sent: now, isWrite: true, isRenewal: false)
+        inFlight.append(request)
+        pass(until: responseTime(request))
     }
 
-    /// The connection falls silent, and the next one comes so much later.
+    /// Simulates a connection that stops responding and is replaced after `silence` seconds.
     mutating func reconnect(after silence: Double) {
         now += silence
-        (underway, upkeep.isProofUnderway) = ([], false)
+        (inFlight, upkeep.isProofUnderway) = ([], false)
         upkeep.clock.disconnected()
         upkeep.connected(timeout: .seconds(12))
         upkeep.lastProof = nil
         timer = min(timer, due)
     }
 
-    /// The servers do nothing for so long.
+    /// Pauses the servers for the given number of seconds.
     mutating func standStill(for seconds: Double) {
-        standstill = now..<now + seconds
+        serverPause = now..<now + seconds
         pass(for: seconds)
     }
 
     private var due: Double { upkeep.nextQuestion.map { ($0 - start) / .seconds(1) } ?? now }
 
-    private mutating func ask() {
-        let isProof = upkeep.beginQuestion(at: at(now))
-        if isProof { proofs += 1 }
-        underway.append(Request(sent: now, isWrite: isProof, isUpkeep: true))
+    private mutating func sendRenewalRequest() {
+        let isHeartbeat = upkeep.beginQuestion(at: at(now))
+        if isHeartbeat { proofs += 1 }
+        inFlight.append(Request(sent: now, isWrite: isHeartbeat, isRenewal: true))
     }
 
-    private func answerTime(_ request: Request) -> Double {
-        let isDelayed = (request.sent..<request.sent + latency).overlaps(standstill)
-        return (isDelayed ? standstill.upperBound : request.sent) + latency
+    private func responseTime(_ request: Request) -> Double {
+        let isDelayed = (request.sent..<request.sent + latency).overlaps(serverPause)
+        return (isDelayed ? serverPause.upperBound : request.sent) + latency
     }
 
     private func at(_ seconds: Double) -> Uptime { start + .seconds(seconds) }

@@ -3,117 +3,122 @@ import Testing
 @testable import ZooKeeper
 
 @Suite struct UpkeepTests {
-    @Test func theStopMarginLeavesRoomInWhatTheServersAgreedTo() {
+    @Test func stopMarginIsCappedByNegotiatedTimeout() {
         var settings = Session.LeaseSettings()
         settings.stopMargin = .seconds(30)
-        var upkeep = Session.Upkeep(settings, timeout: .seconds(120))
-        #expect(upkeep.pace.stopMargin == .seconds(30))
-        // As shipped, servers allow no more.
-        upkeep.connected(timeout: .seconds(40))
-        #expect(upkeep.pace.stopMargin == .seconds(10))
+        var renewal = Session.Upkeep(settings, timeout: .seconds(120))
+        #expect(renewal.pace.stopMargin == .seconds(30))
+        // This is the longest timeout that servers allow in their default configuration.
+        renewal.connected(timeout: .seconds(40))
+        #expect(renewal.pace.stopMargin == .seconds(10))
     }
 
-    /// One that waited for most of its timeout, which reads alone have filled, comes to be next in line: the lease of its entry ends soon.
-    @Test func aWaiterThatComesToBeNextInLineProvesAtOnceAndTwice() {
+    /// A waiter becomes next in line after most of a session timeout in which it sent only reads. The lease from its
+    /// create request is about to end.
+    @Test func waiterThatBecomesNextInLineSendsTwoPromptHeartbeats() {
         let timeout = Duration.seconds(12)
-        var upkeep = Session.Upkeep(Session.LeaseSettings(), timeout: timeout)
+        var renewal = Session.Upkeep(Session.LeaseSettings(), timeout: timeout)
         let start = Uptime.now
         func at(_ seconds: Double) -> Uptime { start + .seconds(seconds) }
-        upkeep.clock.sawNoConnection(at: start)
-        upkeep.connected(timeout: timeout)
-        upkeep.clock.answered(from: at(0.1), to: at(0.2), isProof: true)
+        renewal.clock.sawNoConnection(at: start)
+        renewal.connected(timeout: timeout)
+        renewal.clock.answered(from: at(0.1), to: at(0.2), isProof: true)
         for read in 1...4 {
-            upkeep.lastQuestion = at(2 * Double(read))
-            upkeep.clock.answered(from: at(2 * Double(read)), to: at(2 * Double(read) + 0.1), isProof: false)
+            renewal.lastQuestion = at(2 * Double(read))
+            renewal.clock.answered(from: at(2 * Double(read)), to: at(2 * Double(read) + 0.1), isProof: false)
         }
-        #expect(upkeep.nextQuestion == at(10))
-        _ = upkeep.add(Session.ProvenNode(node: .root, onEnd: nil))
+        #expect(renewal.nextQuestion == at(10))
+        _ = renewal.add(Session.ProvenNode(node: .root, onEnd: nil))
         let now = at(8.5)
-        #expect(upkeep.nextQuestion.map { $0 <= now } ?? true)
-        let before = upkeep.clock.validUntil
-        upkeep.lastProof = now
-        upkeep.clock.answered(from: now, to: at(8.6), isProof: true)
-        #expect(upkeep.clock.validUntil == before)
-        // Two proofs apart show more than the first alone.
-        let second = upkeep.nextQuestion
+        #expect(renewal.nextQuestion.map { $0 <= now } ?? true)
+        let before = renewal.clock.validUntil
+        renewal.lastProof = now
+        renewal.clock.answered(from: now, to: at(8.6), isProof: true)
+        #expect(renewal.clock.validUntil == before)
+        // Two spaced quorum writes extend the lease, which the first alone could not.
+        let second = renewal.nextQuestion
         #expect(second.map { $0 > at(9.6) && $0 < at(9.8) } ?? false)
-        upkeep.lastProof = at(9.7)
-        upkeep.clock.answered(from: at(9.7), to: at(9.8), isProof: true)
-        #expect(upkeep.clock.validUntil.map { $0 > at(15.9) } ?? false)
-        // From here on they are a sixth of the timeout apart.
-        #expect(upkeep.isFresh)
-        #expect(upkeep.nextQuestion == at(11.7))
+        renewal.lastProof = at(9.7)
+        renewal.clock.answered(from: at(9.7), to: at(9.8), isProof: true)
+        #expect(renewal.clock.validUntil.map { $0 > at(15.9) } ?? false)
+        // From now on, heartbeats are sent every 1/6 of the session timeout.
+        #expect(renewal.isFresh)
+        #expect(renewal.nextQuestion == at(11.7))
     }
 
-    /// Found as a free lock that took a twelfth of the timeout, 1.7 s, whenever the session had written some half a timeout before. And as well for
-    /// whoever waited all that time, and is next in line only now.
+    /// Regression test: acquiring a free lock took 1/12 of the session timeout (1.7 s) whenever the session had last
+    /// written about half a timeout earlier. The same applied to a waiter that became next in line after waiting that
+    /// long.
     @Test(arguments: 1...26, [false, true])
-    func oneWriteMakesAnIdleSessionGoodForALock(halvesOfASecond: Int, isNextInLine: Bool) {
-        var course = UpkeepCourse(idleFor: Double(halvesOfASecond) / 2)
-        if isNextInLine { course.addNode(isHeld: false) }
-        course.write()
-        #expect(course.mayBegin)
+    func singleWriteLetsIdleSessionAcquireLock(halvesOfASecond: Int, isNextInLine: Bool) {
+        var simulation = UpkeepCourse(idleFor: Double(halvesOfASecond) / 2)
+        if isNextInLine { simulation.addNode(isHeld: false) }
+        simulation.write()
+        #expect(simulation.mayBegin)
     }
 
-    /// A write that comes soon after the grant is no proof apart, and must not put that off: the lease would end first.
+    /// A write shortly after the grant is too early to confirm the lease. It must not postpone the confirming
+    /// heartbeat, or the lease would end first.
     @Test(arguments: 1...26, 1...20)
-    func whatIsHeldStaysSoAndMoreMayBeginWhateverElseIsWritten(halvesOfASecond: Int, tenthsOfASecond: Int) {
-        var course = UpkeepCourse(idleFor: Double(halvesOfASecond) / 2)
-        course.write()
-        course.addNode(isHeld: true)
-        course.pass(for: Double(tenthsOfASecond) / 10)
-        course.write()
-        #expect(course.mayBegin)
-        course.addNode(isHeld: true)
-        course.pass(for: 30)
-        #expect(course.lost == nil)
-        #expect(course.mayBegin)
+    func extraWriteNeitherEndsGrantNorBlocksNewGrants(halvesOfASecond: Int, tenthsOfASecond: Int) {
+        var simulation = UpkeepCourse(idleFor: Double(halvesOfASecond) / 2)
+        simulation.write()
+        simulation.addNode(isHeld: true)
+        simulation.pass(for: Double(tenthsOfASecond) / 10)
+        simulation.write()
+        #expect(simulation.mayBegin)
+        simulation.addNode(isHeld: true)
+        simulation.pass(for: 30)
+        #expect(simulation.lost == nil)
+        #expect(simulation.mayBegin)
     }
 
-    /// A reader proves nothing while it waits, and may begin with the last of the lease that its entry gave.
-    @Test(arguments: 20...24) func aWriteAfterALateGrantDoesNotPutOffTheProof(halvesOfASecond: Int) {
+    /// A waiting reader sends no heartbeats, so it may be granted the lock just before the lease from its create
+    /// request becomes too short.
+    @Test(arguments: 20...24) func writeAfterLateGrantDoesNotPostponeHeartbeat(halvesOfASecond: Int) {
         var waiting = UpkeepCourse(idleFor: Double(halvesOfASecond) / 2)
         waiting.write()
         var losses = 0
         #expect(waiting.mayBegin)
         while waiting.mayBegin {
             for tenthsOfASecond in 1...20 {
-                var course = waiting
-                course.addNode(isHeld: true)
-                course.pass(for: Double(tenthsOfASecond) / 10)
-                course.write()
-                course.pass(for: 12)
-                if course.lost != nil { losses += 1 }
+                var simulation = waiting
+                simulation.addNode(isHeld: true)
+                simulation.pass(for: Double(tenthsOfASecond) / 10)
+                simulation.write()
+                simulation.pass(for: 12)
+                if simulation.lost != nil { losses += 1 }
             }
             waiting.pass(for: 0.1)
         }
         #expect(losses == 0)
     }
 
-    /// Weaker evidence is for those who begin: it does not stretch what somebody counts on.
-    @Test func whatIsHeldIsNotStretchedByOneProof() {
-        var course = UpkeepCourse(idleFor: 6.5)
-        let held = course.upkeep.clock.validUntil
-        course.addNode(isHeld: true)
-        course.write()
-        #expect(course.upkeep.clock.validUntil == held)
+    /// Provisional extensions are only for new grants. They must not extend a lease that a holder already relies on.
+    @Test func singleQuorumWriteDoesNotExtendHeldLease() {
+        var simulation = UpkeepCourse(idleFor: 6.5)
+        let held = simulation.upkeep.clock.validUntil
+        simulation.addNode(isHeld: true)
+        simulation.write()
+        #expect(simulation.upkeep.clock.validUntil == held)
     }
 
-    /// Found as `zklock run` that lost its lock several seconds after it was connected again, while all was well: it needs a fifth of the timeout to
-    /// end a command, and the margin is a quarter then.
-    @Test(arguments: 0...7) func whatIsHeldStaysSoAfterAReconnect(halvesOfASecond: Int) {
-        var course = UpkeepCourse(stopMargin: .seconds(3))
-        course.pass(until: 5)
-        course.write()
-        course.addNode(isHeld: true)
-        course.pass(until: 20)
-        // Just after a proof, so that as much time as possible is lost.
+    /// Regression test: `zklock run` lost its lock several seconds after a successful reconnect. It needs 1/5 of the
+    /// session timeout to stop a command, which makes the stop margin 1/4 of the timeout.
+    @Test(arguments: 0...7) func grantSurvivesReconnect(halvesOfASecond: Int) {
+        var simulation = UpkeepCourse(stopMargin: .seconds(3))
+        simulation.pass(until: 5)
+        simulation.write()
+        simulation.addNode(isHeld: true)
+        simulation.pass(until: 20)
+        // Disconnect just after a heartbeat, so that as much time as possible is lost.
         let silence = Double(halvesOfASecond) / 2
-        course.reconnect(after: silence)
-        // With this margin the longer silences are a loss by themselves. What counts begins with the first proof.
-        course.pass(for: 0.02)
-        course.lost = nil
-        course.pass(for: 30)
-        #expect(course.lost == nil, "silent for \(silence) s of 12")
+        simulation.reconnect(after: silence)
+        // With this margin, the longer outages lose the lease by themselves. Count only losses after the first
+        // heartbeat on the new connection.
+        simulation.pass(for: 0.02)
+        simulation.lost = nil
+        simulation.pass(for: 30)
+        #expect(simulation.lost == nil, "no responses for \(silence) s of a 12 s session timeout")
     }
 }

@@ -9,108 +9,108 @@ import Testing
 @Suite(.light) struct SessionListingTests {
     private let path = NodePath(unchecked: "/lock")
 
-    /// What each who asked was told, in order.
-    private final class Told: Sendable {
-        let answers = Locked<[String]>([])
+    /// Records the result that each caller receives, in order.
+    private final class ResultRecorder: Sendable {
+        let responses = Locked<[String]>([])
 
         func handler(_ name: String) -> Session.ListHandler {
             { result in
-                let answer =
+                let outcome =
                     switch result {
                     case .success(let list): list.names.joined(separator: ",")
                     case .failure(let failure): "\(failure.code)"
                     }
-                self.answers.withLock { $0.append("\(name): \(answer)") }
+                self.responses.withLock { $0.append("\(name): \(outcome)") }
             }
         }
 
-        var all: [String] { answers.withLock { $0 } }
+        var all: [String] { responses.withLock { $0 } }
     }
 
     private func list(
-        _ session: Session, _ told: Told, _ name: String, joining: Bool = false,
-        within patience: Duration = .seconds(60)
+        _ session: Session, _ recorder: ResultRecorder, _ name: String, joining: Bool = false,
+        within timeout: Duration = .seconds(60)
     ) {
-        session.list(path, within: patience, joining: joining, handler: told.handler(name))
+        session.list(path, within: timeout, joining: joining, handler: recorder.handler(name))
     }
 
-    @Test func whoAsksWhileOneIsUnderWaySharesTheNext() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func callersDuringInFlightListingShareNextListing() throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
-        list(session, told, "first")
+        list(session, recorder, "first")
         session.submit(.create(path, data: [], mode: .persistent, acl: [.open]), deadline: .now + .seconds(60)) { _ in }
-        for name in ["second", "third"] { list(session, told, name) }
-        list(session, told, "joining", joining: true)
+        for name in ["second", "third"] { list(session, recorder, name) }
+        list(session, recorder, "joining", joining: true)
         try #require(transport.areListings == [true, false])
         session.complete(transport.ids[0], .success(.children(["a"], Stat())))
-        #expect(told.all == ["first: a", "joining: a"])
+        #expect(recorder.all == ["first: a", "joining: a"])
         try #require(transport.areListings == [true, false, true])
         session.complete(transport.ids[1], .success(.done))
         session.complete(transport.ids[2], .success(.children(["b"], Stat())))
-        #expect(told.all.suffix(2) == ["second: b", "third: b"])
+        #expect(recorder.all.suffix(2) == ["second: b", "third: b"])
         #expect(session.core.withLock { $0.listings.isEmpty })
-        list(session, told, "fourth", joining: true)
+        list(session, recorder, "fourth", joining: true)
         #expect(transport.ids.count == 4)
         session.end(.closed)
     }
 
-    @Test func aListingThatFailsIsNotTheNextOnes() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func failedListingDoesNotFailNextListing() throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
-        for name in ["first", "second"] { list(session, told, name) }
+        for name in ["first", "second"] { list(session, recorder, name) }
         session.complete(transport.ids[0], .failure(Refusal(code: .connectionLost, mayBeExecuted: true)))
-        #expect(told.all == ["first: \(ZooKeeperError.Code.connectionLost)"])
+        #expect(recorder.all == ["first: \(ZooKeeperError.Code.connectionLost)"])
         try #require(transport.ids.count == 2)
         session.complete(transport.ids[1], .success(.children([], Stat())))
-        #expect(told.all.count == 2)
+        #expect(recorder.all.count == 2)
         #expect(session.core.withLock { $0.listings.isEmpty })
         session.end(.closed)
     }
 
-    /// Also those that ask in the very handler that is told.
-    @Test func theEndOfTheSessionIsToldToAllOnce() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    /// This includes a caller that requests another listing from inside its failure handler.
+    @Test func sessionEndFailsEveryCallerOnce() throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
         session.list(path, within: .seconds(60)) { [path] _ in
-            session.list(path, within: .seconds(60), handler: told.handler("again"))
+            session.list(path, within: .seconds(60), handler: recorder.handler("again"))
         }
-        for name in ["second", "third"] { list(session, told, name) }
-        list(session, told, "joining", joining: true)
+        for name in ["second", "third"] { list(session, recorder, name) }
+        list(session, recorder, "joining", joining: true)
         session.end(.sessionExpired)
-        list(session, told, "late")
+        list(session, recorder, "late")
         let code = ZooKeeperError.Code.sessionExpired
-        #expect(told.all.sorted() == ["again", "joining", "late", "second", "third"].map { "\($0): \(code)" })
+        #expect(recorder.all.sorted() == ["again", "joining", "late", "second", "third"].map { "\($0): \(code)" })
         #expect(transport.ids.count == 1)
         #expect(session.core.withLock { $0.listings.isEmpty })
     }
 
-    @Test func whatTheTransportRefusesIsToldToAll() throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func transportErrorFailsEveryCaller() throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
         transport.refusal.withLock { $0 = Refusal(code: .invalidArgument, mayBeExecuted: false) }
-        for name in ["first", "second"] { list(session, told, name) }
-        #expect(told.all.count == 2)
+        for name in ["first", "second"] { list(session, recorder, name) }
+        #expect(recorder.all.count == 2)
         #expect(session.core.withLock { $0.listings.isEmpty })
         session.end(.closed)
     }
 
-    @Test func withoutAConnectionTheTimeOfEachComes() async throws {
-        let (transport, told) = (RecordingTransport(), Told())
+    @Test func everyCallerTimesOutWhileDisconnected() async throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport, isConnected: false)
         let last = Promise<Void>()
-        for name in ["first", "second"] { list(session, told, name, within: .milliseconds(30)) }
+        for name in ["first", "second"] { list(session, recorder, name, within: .milliseconds(30)) }
         session.list(path, within: .milliseconds(30)) { _ in last.resolve(()) }
         await last.value()
-        #expect(told.all == ["first", "second"].map { "\($0): \(ZooKeeperError.Code.requestTimedOut)" })
+        #expect(recorder.all == ["first", "second"].map { "\($0): \(ZooKeeperError.Code.requestTimedOut)" })
         #expect(transport.ids.isEmpty)
         #expect(session.core.withLock { $0.listings.isEmpty && $0.parked.isEmpty })
         session.end(.closed)
     }
 
-    /// Carries requests out as they come, and answers in order on a thread of its own.
-    private final class Executing: Transport {
+    /// Executes requests as they arrive, and delivers the responses in order on a separate queue.
+    private final class ExecutingTransport: Transport {
         private let children = Locked<[String]>([])
-        private let answers = DispatchQueue(label: "answers")
+        private let responses = DispatchQueue(label: "responses")
         let session = Locked<Session?>(nil)
 
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
@@ -128,15 +128,15 @@ import Testing
                     reply = .children(children, Stat())
                 }
                 let session = session.withLock { $0 }
-                answers.async { session?.complete(id, .success(reply)) }
+                responses.async { session?.complete(id, .success(reply)) }
             }
             return nil
         }
     }
 
-    /// The lock rests on it: whoever does not see its own node in the list would not see those ahead of it either.
-    @Test func noListIsOlderThanACreateAheadOfIt() async throws {
-        let transport = Executing()
+    /// Locking depends on this: a listing that missed the contender's own znode could also miss the znodes ahead of it.
+    @Test func listingIncludesEveryEarlierCreate() async throws {
+        let transport = ExecutingTransport()
         let session = try Session.connected(over: transport)
         transport.session.withLock { $0 = session }
         let (tasks, rounds) = (8, 50)

@@ -3,64 +3,66 @@ import Testing
 
 @testable import ZooKeeper
 
-/// The parents that a session watches as it had the queues there to itself.
+/// Tests how a session watches the parent znodes of uncontended queues for the fast path.
 @Suite struct SessionVacancyTests {
     private let path = NodePath(unchecked: "/lock")
 
-    private func pass(_ number: Int32, at path: NodePath, _ session: Session) -> Bool {
+    private func createAndDelete(_ number: Int32, at path: NodePath, _ session: Session) -> Bool {
         let isFirst = session.hasMade(number, last: number, at: path)
         session.isLeaving(number, at: path)
         session.hasLeft(number, at: path, deadline: .now + .seconds(60))
         return isFirst
     }
 
-    @Test func theParentIsWatchedWhenItPays() throws {
+    @Test func parentIsWatchedAfterUncontendedStreak() throws {
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<20 {
-            let (isCountedOn, isFirst) = (session.countsOnVacancy(at: path), pass(number, at: path, session))
-            #expect(isCountedOn == (number > 8) && isFirst == (number > 8), "\(number)")
+            let (expectsEmpty, isFirst) = (
+                session.countsOnVacancy(at: path), createAndDelete(number, at: path, session)
+            )
+            #expect(expectsEmpty == (number > 8) && isFirst == (number > 8), "\(number)")
             guard number == 7 else { continue }
             let watch = try #require(transport.watches.first)
             #expect(watch.path == path)
             session.complete(watch.id, .success(.data([], Stat())))
         }
         #expect(transport.watches.count == 1)
-        // It is deleted, or written to.
+        // The parent is deleted. A write to it would have the same effect.
         session.fired(transport.watches[0].watch, .deleted)
         #expect(!session.countsOnVacancy(at: path))
-        #expect(!pass(20, at: path, session))
+        #expect(!createAndDelete(20, at: path, session))
         session.end(.closed)
     }
 
-    @Test func eachConnectionHasItsOwn() throws {
+    @Test func eachConnectionSetsItsOwnParentWatch() throws {
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<10 {
-            _ = pass(number, at: path, session)
+            _ = createAndDelete(number, at: path, session)
             if number == 7 { session.complete(transport.watches[0].id, .success(.data([], Stat()))) }
         }
         #expect(session.countsOnVacancy(at: path))
         session.linkChanged(.disconnected)
         #expect(!session.countsOnVacancy(at: path))
         session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
-        #expect(!pass(10, at: path, session))
-        for number in Int32(11)..<30 { _ = pass(number, at: path, session) }
+        #expect(!createAndDelete(10, at: path, session))
+        for number in Int32(11)..<30 { _ = createAndDelete(number, at: path, session) }
         try #require(transport.watches.count == 2)
-        // That of the first connection fires in the second one.
+        // The watch from the first connection fires on the second connection.
         session.complete(transport.watches[1].id, .success(.data([], Stat())))
         session.fired(transport.watches[0].watch, .deleted)
-        _ = pass(30, at: path, session)
+        _ = createAndDelete(30, at: path, session)
         #expect(!session.countsOnVacancy(at: path))
         session.end(.closed)
     }
 
-    @Test func aParentThatMayNotBeReadIsLeftInPeace() throws {
+    @Test func unreadableParentDisablesFastPathAndIsRarelyRetried() throws {
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<40 {
             #expect(!session.countsOnVacancy(at: path))
-            #expect(!pass(number, at: path, session))
+            #expect(!createAndDelete(number, at: path, session))
             for watch in transport.watches.suffix(1) where number % 8 == 7 {
                 session.complete(watch.id, .failure(Refusal(code: .notAuthorized, mayBeExecuted: false)))
             }
@@ -70,60 +72,62 @@ import Testing
         session.end(.closed)
     }
 
-    /// Thousands of locks, each taken a few times.
-    @Test func onlySoManyAreWatched() throws {
+    /// Acquires each of 3,000 locks several times.
+    @Test func numberOfWatchedParentsIsLimited() throws {
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for lock in 0..<3000 {
             let path = NodePath(unchecked: "/locks/\(lock)")
-            for number in Int32(0)..<12 { _ = pass(number, at: path, session) }
+            for number in Int32(0)..<12 { _ = createAndDelete(number, at: path, session) }
         }
         #expect(transport.watches.count == 256)
-        // A path that was removed makes room for another one.
+        // Deleting a watched parent frees a slot for another parent.
         let first = transport.watches[0]
         session.complete(first.id, .success(.data([], Stat())))
         session.fired(first.watch, .deleted)
-        for number in Int32(0)..<12 { _ = pass(number, at: path, session) }
+        for number in Int32(0)..<12 { _ = createAndDelete(number, at: path, session) }
         #expect(transport.watches.count == 257)
         session.end(.closed)
     }
 
-    private func answerLastWatch(_ transport: RecordingTransport, _ session: Session) throws {
+    private func completeLastWatch(_ transport: RecordingTransport, _ session: Session) throws {
         session.complete(try #require(transport.watches.last).id, .success(.data([], Stat())))
     }
 
-    /// Who wants several at once, and cannot have them at once, has not been wrong about the others.
-    @Test func ofSeveralAllHaveToBePromising() throws {
+    /// When a multi-lock cannot use the fast path for all of its queues, that is not a misprediction for any of them.
+    @Test func multiQueueFastPathRequiresEveryQueueToBeUncontended() throws {
         let (transport, other) = (RecordingTransport(), NodePath(unchecked: "/other"))
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<10 {
-            _ = pass(number, at: path, session)
-            if number == 7 { try answerLastWatch(transport, session) }
+            _ = createAndDelete(number, at: path, session)
+            if number == 7 { try completeLastWatch(transport, session) }
         }
         #expect(session.countsOnVacancy(atAll: [path]))
-        _ = pass(10, at: path, session)
+        _ = createAndDelete(10, at: path, session)
         #expect(!session.countsOnVacancy(atAll: [path, other]))
-        // Somebody has come between, and is gone; which would be paid for with twice the patience if the other had not been there.
-        for number in Int32(12)...20 { _ = pass(number, at: path, session) }
+        // Another contender joined and left, taking number 11. That would have doubled the required streak if `other`
+        // had not prevented use of the fast path.
+        for number in Int32(12)...20 { _ = createAndDelete(number, at: path, session) }
         #expect(session.countsOnVacancy(at: path))
         for number in Int32(0)..<10 {
-            _ = pass(number, at: other, session)
-            if number == 7 { try answerLastWatch(transport, session) }
+            _ = createAndDelete(number, at: other, session)
+            if number == 7 { try completeLastWatch(transport, session) }
         }
         #expect(session.countsOnVacancy(atAll: [path, other]))
         session.end(.closed)
     }
 
-    /// Watches of earlier connections are still there, on paths that nobody deletes. Others may not be refused theirs on their account.
-    @Test func whatIsWatchedLeavesRoomForOthers() throws {
+    /// Watches from earlier connections remain on paths that are never deleted. They must not cause other watches to be
+    /// rejected.
+    @Test func parentWatchesLeaveBudgetForOtherWatches() throws {
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for connection in 0..<20 {
             for lock in 0..<100 {
                 let path = NodePath(unchecked: "/" + String(repeating: "x", count: 1000) + "/\(connection)/\(lock)")
                 let known = transport.watches.count
-                for number in Int32(0)..<8 { _ = pass(number, at: path, session) }
-                if transport.watches.count > known { try answerLastWatch(transport, session) }
+                for number in Int32(0)..<8 { _ = createAndDelete(number, at: path, session) }
+                if transport.watches.count > known { try completeLastWatch(transport, session) }
             }
             session.linkChanged(.disconnected)
             session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))

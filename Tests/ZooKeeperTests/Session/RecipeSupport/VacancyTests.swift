@@ -2,172 +2,174 @@ import Testing
 
 @testable import ZooKeeper
 
-/// What a session knows of a queue that it has had to itself.
+/// Tests when a session can infer from sequence numbers that it is first in an uncontended queue.
 @Suite struct VacancyTests {
-    /// As `number` behind nobody, and gone again.
-    private func pass(_ number: Int32, _ vacancy: inout Vacancy) -> Bool {
-        let isFirst = vacancy.made(number, last: number)
-        vacancy.leaving(number)
-        vacancy.left(number)
+    /// Creates and deletes a child with sequence number `number`, and returns whether it was known to be first.
+    private func createAndDelete(_ number: Int32, _ fastPath: inout Vacancy) -> Bool {
+        let isFirst = fastPath.made(number, last: number)
+        fastPath.leaving(number)
+        fastPath.left(number)
         return isFirst
     }
 
-    /// Has passed by `numbers` on its own, with a watch on the parent from the first moment that it is wanted.
-    private func vacancy(after numbers: ClosedRange<Int32>) -> Vacancy {
-        var vacancy = Vacancy()
+    /// Returns the state after uncontended acquisitions with these sequence numbers. The parent watch is set as soon as
+    /// it is requested.
+    private func fastPath(after numbers: ClosedRange<Int32>) -> Vacancy {
+        var fastPath = Vacancy()
         for number in numbers {
-            _ = pass(number, &vacancy)
-            if let attempt = vacancy.wantsWatch() { vacancy.watchIsSet(attempt) }
+            _ = createAndDelete(number, &fastPath)
+            if let attempt = fastPath.wantsWatch() { fastPath.watchIsSet(attempt) }
         }
-        return vacancy
+        return fastPath
     }
 
-    /// Runs what changes it, outside of the macro.
+    /// Runs the mutating `body` outside the `#expect` macro, then checks its result.
     private func expect(
-        _ expected: Bool, _ vacancy: inout Vacancy, at location: SourceLocation = #_sourceLocation,
+        _ expected: Bool, _ fastPath: inout Vacancy, at location: SourceLocation = #_sourceLocation,
         _ body: (inout Vacancy) -> Bool
     ) {
-        let result = body(&vacancy)
+        let result = body(&fastPath)
         #expect(result == expected, sourceLocation: location)
     }
 
-    @Test func whoWasAloneLongEnoughCountsOnIt() {
-        var vacancy = Vacancy()
-        var counted: [Int32] = []
+    @Test func fastPathIsUsedAfterUncontendedStreak() {
+        var fastPath = Vacancy()
+        var fastPathNumbers: [Int32] = []
         for number in Int32(0)..<20 {
-            if vacancy.countOnIt() { counted.append(number) }
-            let isFirst = pass(number, &vacancy)
-            if vacancy.isWatched { #expect(isFirst == (number > 8)) } else { #expect(!isFirst) }
-            if let attempt = vacancy.wantsWatch() {
+            if fastPath.countOnIt() { fastPathNumbers.append(number) }
+            let isFirst = createAndDelete(number, &fastPath)
+            if fastPath.isWatched { #expect(isFirst == (number > 8)) } else { #expect(!isFirst) }
+            if let attempt = fastPath.wantsWatch() {
                 #expect(number == 7)
-                vacancy.watchIsSet(attempt)
+                fastPath.watchIsSet(attempt)
             }
         }
-        // Nine of whom eight followed on the one before; and the parent has to be watched while one of them is there.
-        #expect(counted == Array(9..<20))
+        // The fast path needs nine children, for a streak of eight. The parent must be watched while one of them
+        // exists.
+        #expect(fastPathNumbers == Array(9..<20))
     }
 
-    @Test func somebodyWhoCameBetweenShows() {
-        var vacancy = vacancy(after: 0...20)
-        expect(true, &vacancy) { $0.countOnIt() }
-        expect(false, &vacancy) { $0.made(22, last: 22) }
+    @Test func sequenceGapRevealsAnotherContender() {
+        var fastPath = fastPath(after: 0...20)
+        expect(true, &fastPath) { $0.countOnIt() }
+        expect(false, &fastPath) { $0.made(22, last: 22) }
     }
 
-    /// And twice as long the next time.
-    @Test func whoWasWrongIsMoreCareful() {
-        var vacancy = vacancy(after: 0...20)
-        expect(true, &vacancy) { $0.countOnIt() }
-        _ = pass(22, &vacancy)
+    /// After a misprediction, the fast path requires a streak that is twice as long.
+    @Test func mispredictionDoublesRequiredStreak() {
+        var fastPath = fastPath(after: 0...20)
+        expect(true, &fastPath) { $0.countOnIt() }
+        _ = createAndDelete(22, &fastPath)
         for number in Int32(23)...37 {
-            expect(false, &vacancy) { $0.countOnIt() }
-            // It is known all the same, where nobody has come between.
-            expect(true, &vacancy) { pass(number, &$0) }
+            expect(false, &fastPath) { $0.countOnIt() }
+            // Consecutive sequence numbers still show that the child is first, even when the fast path was not used.
+            expect(true, &fastPath) { createAndDelete(number, &$0) }
         }
-        _ = pass(38, &vacancy)
-        expect(true, &vacancy) { $0.countOnIt() }
+        _ = createAndDelete(38, &fastPath)
+        expect(true, &fastPath) { $0.countOnIt() }
     }
 
-    @Test func whoIsRightForLongIsLessCarefulAgain() {
-        var vacancy = vacancy(after: 0...20)
-        expect(true, &vacancy) { $0.countOnIt() }
-        for number in Int32(22)...90 { _ = pass(number, &vacancy) }
-        // Somebody comes, but it was not counted on.
-        _ = pass(100, &vacancy)
-        for number in Int32(101)...107 { _ = pass(number, &vacancy) }
-        expect(false, &vacancy) { $0.countOnIt() }
-        _ = pass(108, &vacancy)
-        expect(true, &vacancy) { $0.countOnIt() }
+    @Test func longStreakLowersRequiredStreak() {
+        var fastPath = fastPath(after: 0...20)
+        expect(true, &fastPath) { $0.countOnIt() }
+        for number in Int32(22)...90 { _ = createAndDelete(number, &fastPath) }
+        // Another contender joins, but the fast path was not in use, so this is not a misprediction.
+        _ = createAndDelete(100, &fastPath)
+        for number in Int32(101)...107 { _ = createAndDelete(number, &fastPath) }
+        expect(false, &fastPath) { $0.countOnIt() }
+        _ = createAndDelete(108, &fastPath)
+        expect(true, &fastPath) { $0.countOnIt() }
     }
 
-    @Test func theOneBeforeHasToBeGone() {
-        var vacancy = vacancy(after: 0...20)
-        _ = vacancy.made(21, last: 21)
-        expect(false, &vacancy) { $0.countOnIt() }
-        expect(false, &vacancy) { $0.made(22, last: 22) }
-        // The first of the two, which is not the last any more.
-        vacancy.leaving(21)
-        vacancy.left(21)
-        expect(false, &vacancy) { $0.countOnIt() }
-        expect(false, &vacancy) { $0.made(23, last: 23) }
+    @Test func fastPathRequiresPreviousChildToBeDeleted() {
+        var fastPath = fastPath(after: 0...20)
+        _ = fastPath.made(21, last: 21)
+        expect(false, &fastPath) { $0.countOnIt() }
+        expect(false, &fastPath) { $0.made(22, last: 22) }
+        // Delete the older of the two children, which is no longer the latest.
+        fastPath.leaving(21)
+        fastPath.left(21)
+        expect(false, &fastPath) { $0.countOnIt() }
+        expect(false, &fastPath) { $0.made(23, last: 23) }
     }
 
-    /// Its deletion is decided ahead of the next creation; whether that was so is known when both answers are there.
-    @Test func whoIsLeavingCountsAsGone() {
-        var vacancy = vacancy(after: 0...20)
-        _ = vacancy.made(21, last: 21)
-        vacancy.leaving(21)
-        expect(true, &vacancy) { $0.countOnIt() }
-        var failed = vacancy
-        vacancy.left(21)
-        expect(true, &vacancy) { $0.made(22, last: 22) }
+    /// The servers process the delete before the next create. Whether it succeeded is known once both responses arrive.
+    @Test func pendingDeleteAllowsFastPath() {
+        var fastPath = fastPath(after: 0...20)
+        _ = fastPath.made(21, last: 21)
+        fastPath.leaving(21)
+        expect(true, &fastPath) { $0.countOnIt() }
+        var failed = fastPath
+        fastPath.left(21)
+        expect(true, &fastPath) { $0.made(22, last: 22) }
         expect(false, &failed) { $0.made(22, last: 22) }
     }
 
-    @Test func severalNumbersAtATime() {
-        var vacancy = Vacancy()
+    @Test func fastPathSupportsSeveralChildrenPerAcquisition() {
+        var fastPath = Vacancy()
         for number in stride(from: Int32(0), to: 40, by: 2) {
-            let isFirst = vacancy.made(number, last: number + 1)
-            vacancy.left(number + 1)
-            if let attempt = vacancy.wantsWatch() { vacancy.watchIsSet(attempt) }
+            let isFirst = fastPath.made(number, last: number + 1)
+            fastPath.left(number + 1)
+            if let attempt = fastPath.wantsWatch() { fastPath.watchIsSet(attempt) }
             #expect(isFirst == (number > 16), "\(number)")
         }
     }
 
-    @Test func nothingIsKnownOfAnotherParent() {
-        var vacancy = vacancy(after: 0...20)
-        let attempt = vacancy.wantsWatch()
+    @Test func parentChangeResetsFastPath() {
+        var fastPath = fastPath(after: 0...20)
+        let attempt = fastPath.wantsWatch()
         #expect(attempt == nil)
-        vacancy.watchIsOver(1)
-        #expect(!vacancy.isWatched)
-        expect(false, &vacancy) { $0.countOnIt() }
-        // The very number that would follow.
-        expect(false, &vacancy) { $0.made(21, last: 21) }
+        fastPath.watchIsOver(1)
+        #expect(!fastPath.isWatched)
+        expect(false, &fastPath) { $0.countOnIt() }
+        // This is exactly the number that would have come next under the old parent.
+        expect(false, &fastPath) { $0.made(21, last: 21) }
     }
 
-    @Test func aParentThatGoesWhileTheNextOneIsOnItsWay() {
-        var vacancy = vacancy(after: 0...20)
-        expect(true, &vacancy) { $0.countOnIt() }
-        vacancy.watchIsOver(1)
-        expect(false, &vacancy) { $0.made(21, last: 21) }
+    @Test func parentChangeDuringCreateInvalidatesFastPath() {
+        var fastPath = fastPath(after: 0...20)
+        expect(true, &fastPath) { $0.countOnIt() }
+        fastPath.watchIsOver(1)
+        expect(false, &fastPath) { $0.made(21, last: 21) }
     }
 
-    @Test func aLostConnectionIsForgotten() {
-        var vacancy = vacancy(after: 0...20)
-        vacancy.disconnected()
-        #expect(!vacancy.isWatched)
-        expect(false, &vacancy) { $0.countOnIt() }
-        // An event of the old connection's watch says nothing of the new one's.
+    @Test func disconnectResetsFastPath() {
+        var fastPath = fastPath(after: 0...20)
+        fastPath.disconnected()
+        #expect(!fastPath.isWatched)
+        expect(false, &fastPath) { $0.countOnIt() }
+        // Events for the previous connection's watch must not affect the new connection's watch.
         for number in Int32(21)...35 {
-            _ = pass(number, &vacancy)
-            if let attempt = vacancy.wantsWatch() {
-                vacancy.watchIsOver(attempt - 1)
-                vacancy.watchIsSet(attempt - 1)
-                expect(false, &vacancy) { $0.countOnIt() }
-                vacancy.watchIsSet(attempt)
+            _ = createAndDelete(number, &fastPath)
+            if let attempt = fastPath.wantsWatch() {
+                fastPath.watchIsOver(attempt - 1)
+                fastPath.watchIsSet(attempt - 1)
+                expect(false, &fastPath) { $0.countOnIt() }
+                fastPath.watchIsSet(attempt)
             }
         }
-        vacancy.watchIsOver(1)
-        #expect(vacancy.isWatched)
-        expect(true, &vacancy) { $0.countOnIt() }
+        fastPath.watchIsOver(1)
+        #expect(fastPath.isWatched)
+        expect(true, &fastPath) { $0.countOnIt() }
     }
 
-    /// One that was set when the last child was gone already may be on a parent that was made since.
-    @Test func theWatchHasToBeThereWhileTheLastOneIs() {
-        var vacancy = Vacancy()
-        for number in Int32(0)...8 { _ = pass(number, &vacancy) }
-        let attempt = vacancy.wantsWatch()
+    /// A watch that was set after the previous child was deleted could be on a parent that has since been recreated.
+    @Test func watchMustBeSetWhilePreviousChildExists() {
+        var fastPath = Vacancy()
+        for number in Int32(0)...8 { _ = createAndDelete(number, &fastPath) }
+        let attempt = fastPath.wantsWatch()
         #expect(attempt == 1)
-        vacancy.watchIsSet(1)
-        expect(false, &vacancy) { $0.countOnIt() }
-        expect(false, &vacancy) { $0.made(9, last: 9) }
-        vacancy.left(9)
-        expect(true, &vacancy) { $0.countOnIt() }
-        expect(true, &vacancy) { $0.made(10, last: 10) }
+        fastPath.watchIsSet(1)
+        expect(false, &fastPath) { $0.countOnIt() }
+        expect(false, &fastPath) { $0.made(9, last: 9) }
+        fastPath.left(9)
+        expect(true, &fastPath) { $0.countOnIt() }
+        expect(true, &fastPath) { $0.made(10, last: 10) }
     }
 
-    @Test func numbersEndSomewhere() {
-        var vacancy = vacancy(after: (Int32.max - 20)...Int32.max)
-        expect(false, &vacancy) { $0.made(.max, last: .max) }
-        expect(false, &vacancy) { $0.made(.min, last: .min) }
+    @Test func sequenceOverflowIsNotConsecutive() {
+        var fastPath = fastPath(after: (Int32.max - 20)...Int32.max)
+        expect(false, &fastPath) { $0.made(.max, last: .max) }
+        expect(false, &fastPath) { $0.made(.min, last: .min) }
     }
 }

@@ -1,0 +1,112 @@
+import Testing
+
+@testable import ZooKeeper
+
+/// Tests which server pauses a lease survives, with a session timeout of 12 s.
+@Suite struct LeaseServerPauseTests {
+    /// Write latencies in seconds, up to 1/100 of the session timeout.
+    private static let latencies = [0.005, 0.12]
+    private static let idleTimes = Array(stride(from: 0.5, to: 13, by: 0.27))
+
+    /// Once a grant is 1/8 of the session timeout old, it survives a pause of 1/4 of the timeout. Before that, a grant
+    /// of a free lock survives a pause of 1/10.
+    @Test(arguments: latencies) func leaseSurvivesServerPauseStartingAtAnyTime(latency: Double) {
+        for idle in Self.idleTimes {
+            var simulation = holding(after: idle, latency)
+            #expect(
+                offsetsThatLoseLease(from: &simulation, over: 1.5, pause: 1.2) == [], "new lease, idle for \(idle) s")
+            #expect(
+                offsetsThatLoseLease(from: &simulation, over: 4, pause: 3 - 2 * latency) == [], "idle for \(idle) s")
+        }
+    }
+
+    @Test func fastWritesLetLeaseSurviveQuarterTimeoutPauseAfterTenthOfTimeout() {
+        for idle in Self.idleTimes {
+            var simulation = holding(after: idle, 0.01)
+            #expect(
+                offsetsThatLoseLease(from: &simulation, over: 1.2, pause: 1.5) == [], "new lease, idle for \(idle) s")
+            #expect(offsetsThatLoseLease(from: &simulation, over: 10.8, pause: 3) == [], "idle for \(idle) s")
+        }
+    }
+
+    /// A waiting reader sends no heartbeats, so it may be granted the lock just before the lease from its create
+    /// request becomes too short.
+    @Test(arguments: latencies) func leaseGrantedAfterWaitSurvivesPauseAfterEighthOfTimeout(latency: Double) {
+        for idle in stride(from: 0.5, to: 13, by: 1.3) {
+            var waiting = UpkeepCourse(idleFor: idle, latency: latency)
+            waiting.write()
+            #expect(waiting.mayBegin)
+            while waiting.mayBegin {
+                var simulation = waiting
+                simulation.addNode(isHeld: true)
+                simulation.pass(for: 1.5)
+                #expect(
+                    offsetsThatLoseLease(from: &simulation, over: 1.5, pause: 3 - 2 * latency) == [],
+                    "idle for \(idle) s")
+                waiting.pass(for: 0.4)
+            }
+        }
+    }
+
+    /// A write that comes too early to confirm the lease must not postpone the heartbeat that would confirm it.
+    @Test(arguments: latencies, [0.3, 0.6, 0.9])
+    func leaseSurvivesServerPauseAfterHolderWrites(latency: Double, age: Double) {
+        for idle in Self.idleTimes {
+            var simulation = holding(after: idle, latency)
+            simulation.pass(for: age)
+            simulation.write()
+            simulation.pass(for: 1.5 - age - latency)
+            #expect(
+                offsetsThatLoseLease(from: &simulation, over: 1, pause: 3 - 2 * latency) == [], "idle for \(idle) s")
+        }
+    }
+
+    @Test(arguments: latencies, [false, true])
+    func leaseSurvivesServerPauseHalfTimeoutAfterEarlierFault(latency: Double, reconnects: Bool) {
+        for age in stride(from: 24, to: 26, by: 0.25) {
+            for length in [0.5, 1, 2, 2.75] {
+                var simulation = holding(after: 1, latency)
+                simulation.pass(for: age)
+                if reconnects { simulation.reconnect(after: length) } else { simulation.standStill(for: length) }
+                simulation.pass(for: 6)
+                #expect(
+                    offsetsThatLoseLease(from: &simulation, over: 2, pause: 3 - 2 * latency) == [],
+                    "\(age), \(length) s")
+            }
+        }
+    }
+
+    /// With slow servers, a holder sends at most eight.
+    @Test(arguments: [0.005, 0.12, 0.5, 1]) func holderSendsAboutSixHeartbeatsPerTimeout(latency: Double) {
+        var simulation = holding(after: 1, latency)
+        simulation.pass(for: 24)
+        let earlier = simulation.proofs
+        simulation.pass(for: 120)
+        #expect((55...80).contains(simulation.proofs - earlier))
+        #expect(simulation.lost == nil)
+    }
+
+    /// Returns a session at the moment it is granted a free lock.
+    private func holding(after idle: Double, _ latency: Double) -> UpkeepCourse {
+        var simulation = UpkeepCourse(idleFor: idle, latency: latency)
+        simulation.write()
+        simulation.addNode(isHeld: true)
+        return simulation
+    }
+
+    /// Advances time by `seconds`, and returns the offsets within that period at which starting a server pause would
+    /// have ended the lease.
+    private func offsetsThatLoseLease(from simulation: inout UpkeepCourse, over seconds: Double, pause: Double)
+        -> [Double]
+    {
+        let begin = simulation.now
+        defer { simulation.pass(until: begin + seconds) }
+        return stride(from: 0, to: seconds, by: 0.03).filter { delay in
+            simulation.pass(until: begin + delay)
+            var stalled = simulation
+            stalled.standStill(for: pause)
+            stalled.pass(for: 6)
+            return stalled.lost != nil
+        }
+    }
+}
