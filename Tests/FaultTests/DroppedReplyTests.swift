@@ -91,7 +91,7 @@ extension FaultTests {
         }
 
         /// Repeats the previous test for a waiter, which sets its watches, is granted the lock without a further
-        /// request, and records its release in the parent znode.
+        /// request, and records its name in the parent znode.
         @Test func `Dropping any reply to a waiter neither leaks a znode nor blocks the queue`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in

@@ -31,7 +31,7 @@ extension FaultTests {
             #expect(try await roundTrips(Array(repeating: kind, count: 5)) == [1, 1, 1, 1])
         }
 
-        /// The first holder did not wait, so it does not record its release in the parent znode. The third contender
+        /// The first holder did not wait, so it does not record its name in the parent znode. The third contender
         /// therefore lists the queue, unless the second contender's record arrives first.
         @Test func withZeroHoldTimeOnlySecondHandoverMayTakeTwoRoundTrips() async throws {
             var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero)
