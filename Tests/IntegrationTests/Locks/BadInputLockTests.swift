@@ -5,18 +5,18 @@ import ZooKeeperLocks
 
 @Suite(.light) struct BadInputLockTests {
     @Test(arguments: ["", "a", "/a/", "//", "/a//b", "/./a", "/a/../b", "/a\u{0}b", "/\u{7f}", "/🔒", "/zookeeper/x"])
-    func paths(text: String) async throws {
+    func invalidPathIsRejected(text: String) async throws {
         try await SharedServer.withClient { client in
             await expect(.invalidPath) { try client.lock(text) }
             await (try await client.lock("/lock").acquire()).release()
         }
     }
 
-    @Test func theRootIsNoLock() async throws {
+    @Test func rootPathIsRejected() async throws {
         try await SharedServer.withClient { client in await expect(.invalidArgument) { try client.lock("/") } }
     }
 
-    @Test func aPathAtTheLimit() async throws {
+    @Test func pathLengthLimitIsEnforced() async throws {
         try await SharedServer.withClient { client in
             let longest = NodePath.maximumLength - 128
             let lease = try await client.lock("/" + String(repeating: "l", count: longest - 1)).acquire()
@@ -26,7 +26,7 @@ import ZooKeeperLocks
     }
 
     @Test(arguments: [Duration.nanoseconds(-1), .seconds(-1), .seconds(Int64.min), .seconds(Int64.min) * 2])
-    func negativeTimeouts(timeout: Duration) async throws {
+    func negativeTimeoutIsRejected(timeout: Duration) async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let error = await #expect(throws: LockError.self) { try await lock.acquire(timeout: timeout) }
@@ -39,7 +39,7 @@ import ZooKeeperLocks
     }
 
     @Test(arguments: [Duration.seconds(86_400 * 365 * 1000), .seconds(Int64.max), .seconds(Int64.max) * 2])
-    func hugeTimeouts(timeout: Duration) async throws {
+    func hugeTimeoutIsAccepted(timeout: Duration) async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let holder = try await lock.acquire(timeout: timeout)
@@ -49,7 +49,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func labels() async throws {
+    @Test func anyLabelUpToMaximumLengthIsAccepted() async throws {
         try await SharedServer.withClient { client in
             for label in ["", "\u{0}", "\"\\\n", "🔒", String(repeating: "x", count: Owner.maximumLabelLength)] {
                 var options = DistributedLock.Options()
@@ -65,12 +65,12 @@ import ZooKeeperLocks
         }
     }
 
-    /// The lock's requests do not come by the way of the client's; what they carry is checked all the same.
+    /// A lock's requests bypass the client's public methods, but their contents must still be validated.
     @Test(arguments: [
         ACL(.all, scheme: "world\u{0}", id: "anyone"), ACL(.all, scheme: "world", id: "anyone\u{0}"),
         ACL(.all, scheme: "digest", id: String(repeating: "x", count: 1_100_000)),
     ])
-    func rights(entry: ACL) async throws {
+    func invalidACLIsRejected(entry: ACL) async throws {
         try await SharedServer.withClient { client in
             var options = DistributedLock.Options()
             options.acl = [entry]
@@ -84,9 +84,9 @@ import ZooKeeperLocks
         }
     }
 
-    // MARK: Others in the queue
+    // MARK: Foreign znodes in the queue
 
-    @Test func whatIsNoContenderIsPassedOver() async throws {
+    @Test func childrenThatAreNotContendersAreIgnored() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             try await client.create(lock.path)
@@ -95,7 +95,7 @@ import ZooKeeperLocks
             ] {
                 try await client.create(lock.path.appending(name))
             }
-            // Others number their children, too.
+            // Other applications create sequential znodes too.
             for name in ["block-", "clock-", "lock-", "dag__lock__"] {
                 try await client.create(lock.path.appending(name), mode: .persistentSequential)
             }
@@ -106,8 +106,8 @@ import ZooKeeperLocks
         }
     }
 
-    /// Nobody removes it, so it blocks for ever; the error has to lead to it.
-    @Test func aPersistentContenderBlocksAndIsNamed() async throws {
+    /// A persistent contender znode is never deleted and blocks the lock indefinitely, so the error must identify it.
+    @Test func persistentContenderBlocksLockAndIsReportedInError() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             try await client.create(lock.path)

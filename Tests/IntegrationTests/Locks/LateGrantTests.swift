@@ -4,18 +4,19 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Who waited until the lease of its entry was nearly over, as nobody proves anything for those who are not next in line.
+/// Tests waiters that are granted the lock when the lease from their initial create has almost expired. This can happen
+/// because no heartbeats are sent for a waiter until it is next in line.
 @Suite(.patient, .allowsForLateness(of: .milliseconds(50))) struct LateGrantTests {
     private static let timeout = Duration.seconds(4)
 
-    /// One who is next in line for `armed` before the lock is its own, after a wait of `waited` in all.
+    /// A waiter that waits for `waited` in total and is next in line for the final `armed` of that time.
     private struct Case: Hashable {
         var waited: Duration
         var armed: Duration
     }
 
-    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes every thread late"))
-    func aLeaseThatIsNearlyOverWhenItIsGrantedIsExtended() async throws {
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer delays every thread"))
+    func leaseGrantedCloseToExpiryIsExtended() async throws {
         let cases = stride(from: 0.5, through: 0.95, by: 0.05).flatMap { waited in
             [0, 0.1, 0.15].map { Case(waited: Self.timeout * waited, armed: Self.timeout * $0) }
         }
@@ -25,7 +26,7 @@ import ZooKeeperTestKit
                 let lost = try await withThrowingTaskGroup { group in
                     for (number, example) in cases.enumerated() {
                         group.addTask {
-                            // Spread out: they are not to make each other late.
+                            // Stagger the cases so that they do not delay each other.
                             try await Task.sleep(for: .milliseconds(20) * number)
                             let waiting = configuration.with(sessionTimeout: Self.timeout)
                             return try await ZooKeeperClient.with(waiting) { waiter in
@@ -43,7 +44,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Two of another session are in front: the second gets the lock after a while, and ends soon.
+    /// Queues `waiter` behind two contenders from another session, the second of which holds the lock only briefly.
+    /// Returns whether the waiter has lost its lease one session timeout after the grant.
     private func isLost(
         _ waiter: ZooKeeperClient, behind others: ZooKeeperClient, _ path: String, _ example: Case
     ) async throws -> Bool {

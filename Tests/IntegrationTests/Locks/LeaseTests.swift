@@ -6,23 +6,23 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What a holder may believe, on real servers. Each prints what it measured.
+/// Tests how long a lease stays valid against real servers. Tests that measure timing print their results.
 @Suite(.patient, .allowsForLateness(of: .milliseconds(50))) struct LeaseTests {
-    /// Long enough for a server that has to wait for a processor, which no test can tell from one that is slow.
+    /// Long enough to tolerate a server that is starved of CPU time, which a test cannot distinguish from a slow one.
     private static let timeout = Duration.seconds(4)
 
     private func withServer<R: Sendable>(
         _ body: (TestServer, ZooKeeperClient.Configuration) async throws -> R
     ) async throws -> R {
         var options = TestServer.Configuration()
-        // The removal of an empty path is a write, too.
+        // Deleting an empty container znode would count as a write.
         options.containerCheckInterval = .seconds(600)
         return try await TestServer.with(options) { server in
             try await body(server, .quiet(server.connectString).with(sessionTimeout: Self.timeout))
         }
     }
 
-    @Test func aFreeLockIsGrantedInOneRoundTripToASessionThatWasIdle() async throws {
+    @Test func idleSessionAcquiresFreeLockInOneRoundTrip() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 try await client.lock("/lock").withLock { _ in }
@@ -32,7 +32,7 @@ import ZooKeeperTestKit
                 let elapsed = ContinuousClock.now - start
                 let left = lease.validUntil - .now
                 print("idle for two timeouts: granted after \(elapsed), valid for \(left / Self.timeout) timeouts")
-                // A second proof would come a twelfth of the timeout later.
+                // Waiting for a second quorum write would take 1/12 of the session timeout.
                 #expect(elapsed < Self.timeout / 12)
                 #expect(left > Self.timeout / 4 && left < Self.timeout)
                 await lease.release()
@@ -40,7 +40,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoeverWantsAConfirmedLeaseWaitsForIt() async throws {
+    @Test func waitsForConfirmedLeaseDelaysGrant() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 var options = DistributedLock.Options()
@@ -57,8 +57,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes every thread late"))
-    func aLongHoldKeepsItsLock() async throws {
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer delays every thread"))
+    func leaseStaysValidDuringLongHold() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let shortest = try await client.lock("/lock").withLock { lease in
@@ -72,14 +72,14 @@ import ZooKeeperTestKit
                     try await lease.proveHeld()
                     return shortest
                 }
-                print("held for ten timeouts; never less than \(shortest / Self.timeout) of one left")
-                // A third, less what this machine needs to answer.
+                print("held for ten timeouts; minimum remaining validity: \(shortest / Self.timeout) timeouts")
+                // The expected minimum is 1/3 of the session timeout, minus this machine's response time.
                 #expect(shortest > Self.timeout / 12)
             }
         }
     }
 
-    @Test func onlyHoldersWrite() async throws {
+    @Test func onlyHoldersSendHeartbeats() async throws {
         try await withServer { server, configuration in
             let holder = try await ZooKeeperClient.connect(configuration)
             let next = try await ZooKeeperClient.connect(configuration)
@@ -106,7 +106,7 @@ import ZooKeeperTestKit
             before = try await writes()
             try await Task.sleep(for: span)
             let none = try await writes() - before
-            print("writes a timeout: two holding sessions \(two), one \(one), none \(none)")
+            print("writes per timeout: \(two) with two holding sessions, \(one) with one, \(none) with none")
             #expect(two > 8 && two < 15)
             #expect(one > 5 && one < 7.5)
             #expect(none == 0)
@@ -114,20 +114,20 @@ import ZooKeeperTestKit
         }
     }
 
-    /// How many writes there have been.
+    /// Returns the server's latest zxid, which counts the writes so far.
     private func zxid(of server: TestServer) async throws -> Int {
         let lines = try await server.fourLetterWord("srvr").split(separator: "\n")
         let line = try #require(lines.first { $0.hasPrefix("Zxid: 0x") })
         return try #require(Int(line.dropFirst(8), radix: 16))
     }
 
-    @Test func aServerThatFallsSilentEndsTheLeaseInTime() async throws {
+    @Test func unresponsiveServerCancelsBodyBeforeLeaseExpires() async throws {
         try await withServer { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let (stopped, until) = (Recorder<ContinuousClock.Instant>(), Recorder<ContinuousClock.Instant>())
                 let error = await #expect(throws: LockError.self) {
                     try await client.lock("/lock").withLock { lease in
-                        // Confirmed by then.
+                        // Wait until the lease has been confirmed.
                         try await Task.sleep(for: Self.timeout)
                         try server.pause()
                         try? await Task.sleep(for: .seconds(60))
@@ -148,7 +148,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aShortSilenceIsSurvived() async throws {
+    @Test func leaseSurvivesShortServerPause() async throws {
         try await withServer { server, configuration in
             try await ZooKeeperClient.with(configuration.with(sessionTimeout: .seconds(6))) { client in
                 let lease = try await client.lock("/lock").acquire()
@@ -162,13 +162,13 @@ import ZooKeeperTestKit
                 #expect(lease.isHeld)
                 await lease.release()
                 await listener.value
-                // Too short even for the connection to be given up.
+                // The pause was too short for the client even to drop the connection.
                 #expect(events.all == [])
             }
         }
     }
 
-    @Test func aRestartOfTheServerIsToldOfAndSurvivedOrLost() async throws {
+    @Test func serverRestartSuspendsLeaseThenRestoresOrLosesIt() async throws {
         try await withServer { server, configuration in
             try await ZooKeeperClient.with(configuration.with(sessionTimeout: .seconds(10))) { client in
                 let lease = try await client.lock("/lock").acquire()
@@ -181,13 +181,13 @@ import ZooKeeperTestKit
                 let next = await events.next()
                 let outage = ContinuousClock.now - start
                 try await restart.value
-                print("an outage of \(outage) of a session of 10 s: \(next.map { "\($0)" } ?? "the end")")
+                print("outage of \(outage) with a 10 s session timeout: \(next.map { "\($0)" } ?? "no event")")
                 switch next {
                 case .restored:
                     #expect(lease.isHeld)
                     try await lease.proveHeld()
                 case .lost(.leaseExpired):
-                    // Only if it took longer than what is documented: a third.
+                    // A loss is acceptable only if the outage exceeded the documented 1/3 of the session timeout.
                     #expect(outage > .seconds(2.8))
                 default:
                     #expect(Bool(false), "\(String(describing: next))")
@@ -197,7 +197,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoeverDeletesTheNodeEndsTheLeaseAtOnce() async throws {
+    @Test func deletingHolderNodeEndsLeaseImmediately() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { admin in
                 try await ZooKeeperClient.with(configuration) { client in
@@ -207,7 +207,7 @@ import ZooKeeperTestKit
                     try await admin.delete(lease.node)
                     #expect(await events.next() == .lost(.nodeDeleted))
                     #expect(await events.next() == nil)
-                    print("told \(ContinuousClock.now - start) after the delete was sent")
+                    print("notified \(ContinuousClock.now - start) after the delete was sent")
                     #expect(throws: LockError.lost(lease.path, .nodeDeleted, token: lease.fencingToken)) {
                         try lease.checkHeld()
                     }
@@ -232,7 +232,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aLostLeaseThatIsDroppedIsGivenBack() async throws {
+    @Test func lostLeaseIsReleasedWhenDeallocated() async throws {
         try await withServer { server, configuration in
             try await ZooKeeperClient.with(configuration.with(sessionTimeout: .seconds(6))) { client in
                 let lock = try client.lock("/lock")
@@ -240,7 +240,7 @@ import ZooKeeperTestKit
                 var events = try #require(lease).events.makeAsyncIterator()
                 try server.pause()
                 while let event = await events.next(), event != .lost(.leaseExpired) {}
-                // The session goes on, and would keep the znode.
+                // The session survives, so the znode remains until the client deletes it.
                 try server.resume()
                 #expect(throws: LockError.self) { try lease?.checkHeld() }
                 lease = nil
@@ -249,13 +249,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theEventsEndWithTheRelease() async throws {
+    @Test func eventStreamFinishesOnRelease() async throws {
         try await withServer { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/lock").acquire()
                 let events = lease.events
                 try server.pause()
-                // The znode cannot be removed now; that goes on in the background.
+                // The paused server cannot delete the znode, so the delete continues in the background.
                 await lease.release()
                 for await event in events { #expect(Bool(false), "\(event)") }
                 for await event in lease.events { #expect(Bool(false), "\(event)") }
@@ -264,13 +264,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: timeout / 20)) func aNodeThatMayNotBeReadIsHeldAllTheSame() async throws {
+    @Test(.allowsForLateness(of: timeout / 20)) func leaseOnUnreadableNodeStaysValid() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 try await client.create(NodePath("/lock"))
                 var options = DistributedLock.Options()
                 options.acl = [ACL([.write, .create, .delete], scheme: "world", id: "anyone")]
-                // So that the contender proves itself, too, ahead of the grant.
+                // This makes the contender send a quorum write before the grant as well.
                 options.waitsForConfirmedLease = true
                 let unreadable = try await client.lock("/lock", options: options).acquire()
                 let other = try await client.lock("/other").acquire()
@@ -286,28 +286,30 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aStuckHolderLosesTheLockInTheEnd() async throws {
+    @Test func stuckHolderLosesLockAfterMaximumHold() async throws {
         try await SharedServer.withClient { client in
             var options = DistributedLock.Options()
-            // Longer than a busy machine may keep this task from asking for events.
+            // Long enough for this task to subscribe to the events, even on a busy machine.
             options.maximumHold = .seconds(8)
             let lock = try client.lock("/lock", options: options)
             let start = ContinuousClock.now
             let stuck = try await lock.acquire()
             var events = stuck.events.makeAsyncIterator()
             let next = Task { try await lock.acquire() }
-            guard case .holdEnds(let end)? = await events.next() else { return #expect(Bool(false), "not told") }
+            guard case .holdEnds(let end)? = await events.next() else {
+                return #expect(Bool(false), "expected a holdEnds event")
+            }
             #expect(stuck.isHeld)
             #expect(await events.next() == .lost(.heldTooLong))
             #expect(ContinuousClock.now >= end)
             let lease = try await next.value
-            print("given away after \(ContinuousClock.now - start)")
+            print("granted to the next waiter after \(ContinuousClock.now - start)")
             #expect(lease.fencingToken > stuck.fencingToken)
             await lease.release()
         }
     }
 
-    @Test func aBodyThatDoesNotStopIsReported() async throws {
+    @Test func bodyThatIgnoresCancellationIsLogged() async throws {
         let lines = Recorder<String>()
         try await SharedServer.withRoot { root in
             var configuration = root
@@ -318,7 +320,7 @@ import ZooKeeperTestKit
                         try await client.lock("/lock").withLock { lease in
                             try await admin.delete(lease.node)
                             while !lines.all.contains(where: { $0.contains("ignores its cancellation") }) {
-                                // Deaf to its cancellation.
+                                // Deliberately ignore cancellation.
                                 try? await Task.sleep(for: .milliseconds(10))
                                 await Task.yield()
                             }
@@ -330,14 +332,14 @@ import ZooKeeperTestKit
         #expect(lines.all.contains { $0.contains("LeaseTests.swift") })
     }
 
-    @Test(.runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer makes every thread late"))
-    func theLeaseLivesWhileThePoolIsBusy() async throws {
+    @Test(.runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer delays every thread"))
+    func leaseSurvivesSaturatedThreadPool() async throws {
         _ = try await withServer { server, _ in
             await #expect(processExitsWith: .success) { [servers = server.connectString as String] in
                 try await ZooKeeperClient.with(.quiet(servers).with(sessionTimeout: .seconds(2))) { client in
                     let lease = try await client.lock("/lock").acquire()
                     let end = ContinuousClock.now + .seconds(6)
-                    // More than the pool has threads: nothing else of Swift's runs meanwhile.
+                    // Start more tasks than the cooperative pool has threads, so that no other Swift task can run.
                     await withTaskGroup(of: Bool.self) { group in
                         for _ in 0..<16 {
                             group.addTask {

@@ -7,11 +7,12 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Load, faults and odd moments. Serialized: some look at the whole process.
+/// Tests behaviour under load, faults and races. The suite is serialized because some tests measure the whole process.
 @Suite(.weighty, .serialized) struct LoadTests {
-    /// Who holds is asked after the time is over, and must not take long.
+    /// After the timeout expires, the client looks up the current holder. That lookup must not delay the error for
+    /// long.
     @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [false, true])
-    func aTimeoutIsKeptWhenTheServerFallsSilent(forPermits: Bool) async throws {
+    func timeoutIsHonouredWhenServerIsUnresponsive(forPermits: Bool) async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let (lock, semaphore) = (try client.lock("/lock"), try client.semaphore("/lock", permits: 1))
@@ -23,7 +24,7 @@ import ZooKeeperTestKit
                     let start = ContinuousClock.now
                     do {
                         await (try await acquire(timeout: .seconds(2))).release()
-                        Issue.record("granted beside the holder")
+                        Issue.record("granted while another contender held the lock")
                     } catch LockError.timedOut {}
                     return ContinuousClock.now - start
                 }
@@ -31,14 +32,14 @@ import ZooKeeperTestKit
                 try server.pause()
                 let elapsed = try await waiter.value
                 try server.resume()
-                // The timeout, the second and a half that are promised at most, and half a second for the machine.
+                // The timeout, plus the documented maximum overrun of 1.5 s, plus 0.5 s for scheduling delays.
                 #expect(elapsed < .seconds(4), "\(elapsed)")
                 await lease.release()
             }
         }
     }
 
-    @Test func watchesThatWereNeverSetDoNotCount() async throws {
+    @Test func cancelledWatchRequestsAreNotCounted() async throws {
         try await SharedServer.withClient { client in
             let task = Task {
                 withUnsafeCurrentTask { $0?.cancel() }
@@ -57,7 +58,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func watchesOfWaitersThatGaveUpDoNotPileUp() async throws {
+    @Test func timedOutWaitersDoNotLeakWatches() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
@@ -70,10 +71,11 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The first refusal makes the C handle refuse everything else; the news of that comes on the thread that hands it over.
-    @Test(.runsInOwnProcess) func refusedCredentialsEndTheSessionWhateverElseIsParked() async throws {
+    /// After the first authentication failure, the C handle rejects every other request. The failure is reported on the
+    /// thread that submits those requests.
+    @Test(.runsInOwnProcess) func rejectedCredentialsEndSessionDespiteQueuedRequests() async throws {
         _ = try await TestServer.with { server in
-            // In this one, others use processor time, too.
+            // Measure in a child process, because other tests use CPU time in this one.
             await #expect(processExitsWith: .success) { [servers = server.connectString as String] in
                 var configuration = ZooKeeperClient.Configuration.quiet(servers)
                 configuration.connectTimeout = .seconds(60)
@@ -81,12 +83,12 @@ import ZooKeeperTestKit
                 let before = OwnProcess.cpuTime
                 await expect(.authenticationFailed) { try await ZooKeeperClient.connect(configuration) }
                 let used = OwnProcess.cpuTime - before
-                #expect(used < .seconds(3), "\(used) of processor time")
+                #expect(used < .seconds(3), "\(used) of CPU time")
             }
         }
     }
 
-    @Test func transactionsBelowARootGivePathsAsTheClientNamesThem() async throws {
+    @Test func transactionResultsAreRelativeToChroot() async throws {
         try await SharedServer.withClient { client in
             var transaction = Transaction()
             transaction.create(try NodePath("/a-"), mode: .persistentSequential)
@@ -101,7 +103,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func hugeTimeouts() async throws {
+    @Test func extremeTimeoutsDoNotCrash() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             for timeout in [Duration.seconds(Int64.max), .nanoseconds(1)] {
@@ -111,13 +113,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Many acquires, cancelled at any time, while the server is restarted, killed and paused.
-    @Test func chaos() async throws {
+    /// Cancels many acquisitions at random times while the server is restarted, killed and paused.
+    @Test func randomCancellationsDuringServerFaultsLeaveNoNodes() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let lock = try client.lock("/lock")
                 var outcomes: [String: Int] = [:]
-                let disturber = Task {
+                let faultInjector = Task {
                     for round in 0..<4 {
                         try? await Task.sleep(for: .milliseconds(400))
                         switch round % 4 {
@@ -156,7 +158,7 @@ import ZooKeeperTestKit
                     }
                     for await outcome in group { outcomes[outcome, default: 0] += 1 }
                 }
-                try await disturber.value
+                try await faultInjector.value
                 print("chaos: \(outcomes)")
                 #expect(Set(outcomes.keys).isSubset(of: ["granted", "cancelled"]))
                 let final = await Task { try await lock.acquire(timeout: .seconds(20)) }.result
@@ -166,7 +168,8 @@ import ZooKeeperTestKit
                 }
                 let session = try #require(client.keeper.currentSession)
                 func observers() -> Int { session.core.withLock { $0.observers.count } }
-                // Whoever does not know whether its create was executed looks again after a third of the session timeout.
+                // A contender that does not know whether its create succeeded checks again after 1/3 of the session
+                // timeout.
                 let end = ContinuousClock.now + client.configuration.sessionTimeout
                 while observers() > 1, ContinuousClock.now < end { try await Task.sleep(for: .milliseconds(50)) }
                 let left = try await client.children(lock.path)
@@ -178,20 +181,20 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A fresh contender looks at the link while the connection comes back.
-    @Test(.allowsForLateness(of: .milliseconds(50))) func nobodyIsStuckWhoEntersWhileTheConnectionComesBack()
+    /// Covers the race in which a new contender checks the connection state while the client is reconnecting.
+    @Test(.allowsForLateness(of: .milliseconds(50))) func acquireDuringReconnectDoesNotHang()
         async throws
     {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let stuck = Recorder<String>()
                 let end = ContinuousClock.now + .seconds(8)
-                let disturber = Task {
+                let faultInjector = Task {
                     while ContinuousClock.now < end {
                         let states = client.states
                         do {
                             try await server.expireSession(of: client)
-                            // Whoever has not heard of one end yet cannot have the next session.
+                            // The client cannot start a new session until it has noticed that this one has ended.
                             _ = await first(of: states) { $0 == .expired || $0 == .closed }
                         } catch {
                             // There is no session at this moment.
@@ -218,12 +221,12 @@ import ZooKeeperTestKit
                 }
                 let returned = Recorder<Bool>()
                 Task {
-                    await disturber.value
+                    await faultInjector.value
                     returned.append(true)
                 }
                 try? await Task.sleep(for: .seconds(5))
-                #expect(returned.all.count == 1, "expireSession(of:) still runs")
-                print("stuck: \(entered.all.count) entered")
+                #expect(returned.all.count == 1, "expireSession(of:) is still running")
+                print("\(entered.all.count) grants while sessions were expiring")
                 var kinds: [String: Int] = [:]
                 for text in stuck.all { kinds[text, default: 0] += 1 }
                 #expect(kinds.isEmpty, "\(kinds)")
@@ -231,7 +234,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closingInTheMiddleEndsEverybody() async throws {
+    @Test func closingClientEndsAllPendingOperations() async throws {
         try await SharedServer.withRoot { configuration in
             var longest = Duration.zero
             for _ in 0..<5 {
@@ -251,19 +254,22 @@ import ZooKeeperTestKit
                 await client.close()
                 longest = max(longest, .now - start)
                 for task in tasks { _ = await task.result }
-                #expect(ContinuousClock.now - start < .seconds(15), "somebody has waited for its own timeout")
+                #expect(ContinuousClock.now - start < .seconds(15), "a task kept waiting after close()")
             }
             try await ZooKeeperClient.with(configuration) { client in
                 let names = try await client.children(NodePath("/lock"))
                 let start = ContinuousClock.now
-                // close() waits so long for the answers that are to come, then hangs up, and the server may not have read its request.
-                let isHeard = longest < .seconds(1)
-                if !isHeard { print("a server took longer than close() waits for it: \(longest)") }
-                #expect(names.isEmpty || !isHeard, "\(names.count) are left after close(), in \(longest) at most")
+                // close() waits only this long for outstanding responses and then disconnects, possibly before the
+                // server has read the close request.
+                let closedInTime = longest < .seconds(1)
+                if !closedInTime { print("close() timed out waiting for the server: \(longest)") }
+                #expect(
+                    names.isEmpty || !closedInTime,
+                    "\(names.count) znodes remain after close(), which took up to \(longest)")
                 while try await client.children(NodePath("/lock")) != [] {
                     try await Task.sleep(for: .milliseconds(20))
                 }
-                print("closing: gone after \(ContinuousClock.now - start)")
+                print("closing: all znodes deleted after \(ContinuousClock.now - start)")
             }
         }
     }

@@ -21,14 +21,15 @@ import ZooKeeperTestKit
             await first.release()
             await (try await second.value).release()
             let lease = try await third.value
-            // Whether the queue is looked at in between, and by then with whom in it, depends on which news comes first.
+            // Whether the queue is listed in between, and what it contains then, depends on which watch event arrives
+            // first.
             #expect(seen.all.first == 2)
             #expect(zip(seen.all, seen.all.dropFirst()).allSatisfy { $0 > $1 })
             await lease.release()
         }
     }
 
-    @Test func aCancelledWaiterLeavesNothing() async throws {
+    @Test func cancelledWaiterDeletesItsNode() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
@@ -41,7 +42,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theNextOneIsNotLetInByAWaiterThatGivesUp() async throws {
+    @Test func cancellingWaiterDoesNotGrantLockToSuccessor() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
@@ -65,11 +66,12 @@ import ZooKeeperTestKit
 
     @Test func randomCancellationsAndTimeoutsLeaveTheDirectoryEmpty() async throws {
         try await SharedServer.withRoot { configuration in
-            // From one session to another as well as within one.
+            // Exercise handovers both between sessions and within a session.
             var locks: [DistributedLock] = []
             for _ in 0..<4 { locks.append(try await ZooKeeperClient.connect(configuration).lock("/lock")) }
             let lock = locks[0]
-            // Whatever the machine is busy with: instants all over a cycle, and some that are late enough for a grant.
+            // Scale the delays to a measured acquire-release cycle. Whatever the machine's load, cancellations and
+            // timeouts then hit every phase of a cycle, and some come late enough for a grant.
             let cycle =
                 try await ContinuousClock().measure {
                     for _ in 0..<10 { await (try await lock.acquire()).release() }
@@ -80,12 +82,12 @@ import ZooKeeperTestKit
                     let lock = locks[number / 2 % locks.count]
                     group.addTask {
                         try? await Task.sleep(for: min(cycle * Double.random(in: 0..<1200), .seconds(6)))
-                        let patience = cycle * Double.random(in: 0.01..<8)
+                        let waitLimit = cycle * Double.random(in: 0.01..<8)
                         let acquire = Task { () async throws(LockError) -> Lease in
-                            try await lock.acquire(timeout: number.isMultiple(of: 2) ? patience : nil)
+                            try await lock.acquire(timeout: number.isMultiple(of: 2) ? waitLimit : nil)
                         }
                         if !number.isMultiple(of: 2) {
-                            try? await Task.sleep(for: patience)
+                            try? await Task.sleep(for: waitLimit)
                             acquire.cancel()
                         }
                         switch await acquire.result {
@@ -100,15 +102,15 @@ import ZooKeeperTestKit
                 }
                 for await outcome in group { outcomes[outcome, default: 0] += 1 }
             }
-            print("random instants: \(outcomes)")
+            print("random cancellations and timeouts: \(outcomes)")
             #expect(Set(outcomes.keys).isSubset(of: ["granted", "timed out", "cancelled"]))
-            // On a machine that is busy with other tests an answer may take over a second; then the removal goes on for a moment.
+            // On a busy machine, a response can take more than a second. The delete then finishes in the background.
             try await untilChildren(of: lock, count: 0)
             for lock in locks { await lock.client.close() }
         }
     }
 
-    @Test func twoReleasesOfOneLeaseDoNotTouchTheNextHolder() async throws {
+    @Test func doubleReleaseDoesNotAffectNextHolder() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
                 try await ZooKeeperClient.connect(configuration), try await ZooKeeperClient.connect(configuration)
@@ -130,7 +132,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theParentMayVanishAtAnyTime() async throws {
+    @Test func deletedParentIsRecreated() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/some/where/lock")
             for _ in 0..<20 {
@@ -149,7 +151,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func missingRightsAreNamedAndNothingIsLeft() async throws {
+    @Test func missingPermissionIsReportedAndLeavesNoNode() async throws {
         try await SharedServer.withClient { client in
             try await client.create(NodePath("/readable"), acl: [.readable])
             let error = await #expect(throws: LockError.self) { try await client.lock("/readable").acquire() }
@@ -162,7 +164,8 @@ import ZooKeeperTestKit
             let second = await #expect(throws: LockError.self) { try await client.lock("/unreadable").acquire() }
             #expect(second?.session?.code == .notAuthorized)
             #expect(second?.session?.operation == "children")
-            // Later servers do not show the number of children either; one that has some cannot be deleted.
+            // Newer servers also hide the child count of an unreadable znode. The delete succeeds only if it has no
+            // children.
             try await client.delete(NodePath("/unreadable"))
         }
     }

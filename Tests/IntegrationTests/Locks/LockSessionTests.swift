@@ -4,9 +4,9 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Sessions that end, connections that break.
+/// Tests locks when a session ends or a connection is lost.
 @Suite(.weighty) struct LockSessionTests {
-    @Test func theNextOneGetsTheLockWhenTheHoldersSessionEnds() async throws {
+    @Test func waiterAcquiresLockWhenHolderSessionEnds() async throws {
         try await SharedServer.withRoot { configuration in
             let holder = try await ZooKeeperClient.connect(configuration)
             let waiter = try await ZooKeeperClient.connect(configuration)
@@ -25,32 +25,32 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theBodysOwnErrorWins() async throws {
-        struct Mine: Error {}
+    @Test func bodyErrorTakesPrecedenceOverLockLoss() async throws {
+        struct BodyError: Error {}
         try await SharedServer.withClient { client in
             let server = try await SharedServer.server.value
-            await #expect(throws: Mine.self) {
+            await #expect(throws: BodyError.self) {
                 try await client.lock("/lock").withLock { _ in
-                    // Cut short by the loss that it brings about.
+                    // Expiring the session loses the lock, which cancels this call too.
                     try? await server.expireSession(of: client)
                     try? await Task.sleep(for: .seconds(60))
-                    throw Mine()
+                    throw BodyError()
                 }
             }
-            await #expect(throws: Mine.self) { try await client.lock("/lock").withLock { _ in throw Mine() } }
+            await #expect(throws: BodyError.self) { try await client.lock("/lock").withLock { _ in throw BodyError() } }
             try await expectNobodyLeft(at: NodePath("/lock"), client)
         }
     }
 
-    @Test func aWaiterWhoseSessionExpiresEntersAgain() async throws {
+    @Test func waiterRejoinsQueueAfterSessionExpiry() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             let holder = try await ZooKeeperClient.connect(configuration)
             let waiter = try await ZooKeeperClient.connect(configuration)
             let lease = try await holder.lock("/lock").acquire()
-            let (positions, told) = AsyncStream.makeStream(of: QueuePosition.self)
+            let (positions, continuation) = AsyncStream.makeStream(of: QueuePosition.self)
             let next = Task {
-                try await waiter.lock("/lock").acquire(onPosition: { told.yield($0) })
+                try await waiter.lock("/lock").acquire(onPosition: { continuation.yield($0) })
             }
             let before = try #require(await first(of: positions) { _ in true })
             try await server.expireSession(of: waiter)
@@ -67,7 +67,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func holderAndWaitersKeepTheirPlacesThroughARestartOfTheServer() async throws {
+    @Test func queueOrderSurvivesServerRestart() async throws {
         try await TestServer.withPatience { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lock = try client.lock("/lock")
@@ -88,7 +88,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsReleasedOrGivenUpWithoutAConnectionIsCleanedUpAfterwards() async throws {
+    @Test func nodesReleasedWhileDisconnectedAreDeletedAfterReconnect() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let lock = try client.lock("/lock")
@@ -109,7 +109,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aDroppedLeaseIsGivenBack() async throws {
+    @Test func leaseIsReleasedWhenDeallocated() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             do {
@@ -120,7 +120,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aReleasedLeaseSaysSo() async throws {
+    @Test func checkHeldThrowsAfterRelease() async throws {
         try await SharedServer.withClient { client in
             let lease = try await client.lock("/lock").acquire()
             try lease.checkHeld()

@@ -3,14 +3,14 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// What somebody sees who looks on.
+/// Tests the APIs that inspect a lock's queue without joining it.
 @Suite(.weighty) struct QueueInspectionTests {
-    @Test func theQueueIsSeenInOrderWithItsOwners() async throws {
+    @Test func snapshotListsEntriesInOrderWithOwners() async throws {
         try await SharedServer.withClient { client in
             var options = DistributedLock.Options()
             options.label = "first"
             let holder = try await client.lock("/lock", options: options).acquire()
-            // Made by hand, as kazoo and go-zookeeper name theirs; and something else that must not matter.
+            // Create contenders with kazoo and go-zookeeper names, plus an unrelated znode that is not a contender.
             let path = try NodePath("/lock")
             let kazoo = try await client.create(
                 try path.appending("7f3c0a52111122223333444455556666__lock__"), data: Array("host-7".utf8),
@@ -34,11 +34,11 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func sinceWhenAHolderHoldsIsToldWhereItIsKnown() async throws {
+    @Test func holdingSinceIsReportedWhenKnown() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             func queue() async throws -> QueueSnapshot { try await client.queue(of: lock.path) }
-            // The first one ever, and still so when somebody waits.
+            // The first holder has held the lock since it joined the queue, whether or not waiters join later.
             let first = try await lock.acquire()
             var seen = try await queue()
             #expect(seen.holdingSince == seen.holder?.entered)
@@ -48,13 +48,13 @@ import ZooKeeperLocks
             try await untilChildren(of: lock, count: 3)
             seen = try await queue()
             #expect(seen.holdingSince == seen.holder?.entered)
-            // A holder that never waited leaves no word.
+            // A holder that never waited does not record its release on the parent znode.
             await first.release()
             let waited = try await second.value
             seen = try await queue()
             #expect(seen.holder?.node == waited.node)
             #expect(seen.holdingSince == nil)
-            // One that has waited does; that is when the next one held.
+            // A holder that waited does record its release, which is when the next holder's hold began.
             await waited.release()
             let last = try await third.value
             seen = try await queue()
@@ -63,7 +63,7 @@ import ZooKeeperLocks
             #expect(since == (try await client.exists(lock.path))?.mtime)
             #expect(since >= seen.entries[0].entered)
             await last.release()
-            // Nobody was there when this one came.
+            // This holder finds the queue empty.
             let alone = try await lock.acquire()
             seen = try await queue()
             #expect(seen.holdingSince == seen.holder?.entered)
@@ -81,7 +81,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func changesAreToldFromBeforeThePathExistsUntilAfterItsEnd() async throws {
+    @Test func queueChangesSpanCreationAndDeletionOfPath() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/lock")
             var changes = client.queueChanges(of: path).makeAsyncIterator()
@@ -108,7 +108,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func aReaderThatIsCancelledEnds() async throws {
+    @Test func queueChangesFinishesOnCancellation() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/lock")
             let reader = Task {

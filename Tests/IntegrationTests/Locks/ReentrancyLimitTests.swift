@@ -5,49 +5,49 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What is never joined, and how those end who have joined.
+/// Tests when a nested call must not join an outer lease, and how nested calls that did join it end.
 @Suite(.weighty) struct ReentrancyLimitTests {
     @Test func anEndedLeaseIsNeverJoined() async throws {
         try await Reentrant.withLock { lock in
-            let (mayGoOn, goOn) = AsyncStream.makeStream(of: Void.self)
+            let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
             let tokens = Recorder<FencingToken>()
             let late = try await lock.withLock { outer in
                 tokens.append(outer.fencingToken)
                 return Task {
-                    for await _ in mayGoOn { break }
-                    // Inherits the scope, which has ended.
+                    for await _ in mayProceed { break }
+                    // This task inherits a scope that has already ended.
                     _ = try await lock.withLock { tokens.append($0.fencingToken) }
                     _ = try await lock.withLock { tokens.append($0.fencingToken) }
                 }
             }
             let next = try await lock.withLock { $0.fencingToken }
-            goOn.yield()
+            proceed.yield()
             try await late.value
             #expect(Set(tokens.all).count == 3)
             #expect(tokens.all.dropFirst().allSatisfy { $0 > next })
         }
     }
 
-    @Test func aSiblingThatWaitedUntilTheEndQueuesLikeEverybodyElse() async throws {
+    @Test func siblingStillWaitingWhenBodyEndsJoinsServerQueue() async throws {
         try await Reentrant.withLock { lock in
-            let (isIn, entered) = AsyncStream.makeStream(of: Void.self)
+            let (hasEntered, entered) = AsyncStream.makeStream(of: Void.self)
             let (hasStarted, started) = AsyncStream.makeStream(of: Void.self)
-            let (mayGoOn, goOn) = AsyncStream.makeStream(of: Void.self)
+            let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
             let order = Recorder<String>()
             let outer = Task {
                 try await lock.withLock { outer in
                     Task {
                         try await lock.withLock { _ in
                             entered.yield()
-                            for await _ in mayGoOn { break }
+                            for await _ in mayProceed { break }
                             order.append("joined")
                         }
                     }
-                    for await _ in isIn { break }
+                    for await _ in hasEntered { break }
                     started.yield()
-                    // Somebody else, below.
+                    // Wait for the `other` task, started below, to join the queue.
                     try await untilChildren(of: lock, count: 2)
-                    // Waits for the one that is in, until this body has ended.
+                    // This task waits for the sibling that joined the lease, but only until the outer body ends.
                     return Task {
                         try await lock.withLock { lease in
                             order.append("late")
@@ -58,32 +58,32 @@ import ZooKeeperTestKit
             }
             for await _ in hasStarted { break }
             let other = Task { _ = try await lock.withLock { _ in order.append("other") } }
-            // The one that waited was sent to the end of the queue when the body had ended.
+            // When the outer body ends, the waiting sibling moves to the back of the queue.
             try await untilChildren(of: lock, count: 3)
-            goOn.yield()
+            proceed.yield()
             #expect(try await (try outer.value).value)
             try await other.value
             #expect(order.all == ["joined", "other", "late"])
         }
     }
 
-    @Test func whatAnEndedNestedScopeStartedJoinsTheOuterOne() async throws {
+    @Test func taskOutlivingNestedScopeJoinsOuterLease() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
-                let (mayGoOn, goOn) = AsyncStream.makeStream(of: Void.self)
+                let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
                 let late = try await lock.withLock { _ in
                     Task {
-                        for await _ in mayGoOn { break }
+                        for await _ in mayProceed { break }
                         return try await lock.withLock { $0.fencingToken }
                     }
                 }
-                goOn.yield()
+                proceed.yield()
                 #expect(try await late.value == outer.fencingToken)
             }
         }
     }
 
-    @Test func aLeaseThatWasReleasedByHandIsNeverJoined() async throws {
+    @Test func explicitlyReleasedLeaseIsNeverJoined() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
                 await outer.release()
@@ -99,7 +99,7 @@ import ZooKeeperTestKit
                     var events = outer.events.makeAsyncIterator()
                     try await Task { _ = try await lock.break(token: outer.fencingToken) }.value
                     #expect(await events.next() == .lost(.nodeDeleted))
-                    // In a task of its own, which is not cancelled by the loss.
+                    // Use an unstructured task, which losing the lock does not cancel.
                     let task = Task { try await lock.withLock { _ in Issue.record("joined") } }
                     await #expect(throws: LockError.lost(lock.path, .nodeDeleted, token: outer.fencingToken)) {
                         try await task.value
@@ -128,18 +128,18 @@ import ZooKeeperTestKit
                 }
             }
             await #expect(throws: LockError.self) { try await body.value }
-            // In the next session, a lease of its own.
+            // In the new session, the call acquires a new lease.
             try await lock.withLock { #expect($0.isHeld) }
             await client.close()
         }
     }
 
-    @Test func whatHasJoinedIsCancelledWhenTheLockIsLost() async throws {
+    @Test func nestedBodyIsCancelledWhenLockIsLost() async throws {
         try await Reentrant.withLock { lock in
             let wasCancelled = Recorder<Bool>()
             await #expect(throws: LockError.self) {
                 try await lock.withLock { outer in
-                    let (isIn, entered) = AsyncStream.makeStream(of: Void.self)
+                    let (hasEntered, entered) = AsyncStream.makeStream(of: Void.self)
                     Task {
                         try await lock.withLock { _ in
                             entered.yield()
@@ -147,11 +147,11 @@ import ZooKeeperTestKit
                             wasCancelled.append(Task.isCancelled)
                         }
                     }
-                    for await _ in isIn { break }
+                    for await _ in hasEntered { break }
                     try await Task { _ = try await lock.break(token: outer.fencingToken) }.value
                 }
             }
-            // The outer one has waited for it.
+            // The outer call waited for the nested body to finish.
             #expect(wasCancelled.all == [true])
         }
     }
@@ -171,7 +171,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func withoutTheOptionNobodyJoinsAndNobodyIsJoined() async throws {
+    @Test func joiningRequiresBothLocksToBeReentrant() async throws {
         try await Reentrant.withLock { lock in
             let plain = try lock.client.lock("/lock")
             try await plain.withLock { _ in
@@ -188,7 +188,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTimeoutThatMakesNoSenseIsRefusedInsideToo() async throws {
+    @Test func negativeTimeoutIsRejectedInNestedCall() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { _ in
                 let error = await #expect(throws: LockError.self) {

@@ -5,12 +5,12 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A chain of calls that asks again for the lock that it has, and tasks that it starts.
+/// Tests nested calls, and tasks started by a body, that request a lock their call chain already holds.
 @Suite(.weighty) struct ReentrancyTests {
-    @Test func aNestedScopeJoinsTheLeaseOfItsChain() async throws {
+    @Test func nestedScopeJoinsOuterLease() async throws {
         try await Reentrant.withLock { lock in
             let result = try await lock.withLock { outer in
-                // Another value for the same path will do.
+                // A different lock instance for the same path joins the lease too.
                 let same = try lock.client.lock("/lock", options: Reentrant.options)
                 return try await same.withLock(timeout: .zero) { inner in
                     #expect(inner.fencingToken == outer.fencingToken)
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneAfterTheOtherJoinsAgain() async throws {
+    @Test func consecutiveNestedCallsJoinSameLease() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
                 for _ in 0..<100 { try await lock.withLock { #expect($0.fencingToken == outer.fencingToken) } }
@@ -33,7 +33,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func twoLocksOneInTheOther() async throws {
+    @Test func nestedLocksOnDifferentPathsKeepSeparateLeases() async throws {
         try await Reentrant.withLock { lock in
             let other = try lock.client.lock("/other", options: Reentrant.options)
             try await lock.withLock { first in
@@ -47,7 +47,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theReleaseOfANestedLeaseKeepsTheLock() async throws {
+    @Test func releasingNestedLeaseKeepsLockHeld() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
                 var escaped: Lease?
@@ -70,7 +70,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func errorsAndCancellationsOfANestedScopeLeaveTheOuterOne() async throws {
+    @Test func nestedErrorOrCancellationDoesNotAffectOuterScope() async throws {
         struct Oops: Error {}
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
@@ -86,43 +86,43 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Tasks of one body
+    // MARK: Sibling tasks started by one body
 
-    @Test func siblingsOfAsyncLetExcludeEachOther() async throws {
+    @Test func asyncLetSiblingsExcludeEachOther() async throws {
         try await Reentrant.withLock { lock in
-            let room = Room()
+            let tracker = ConcurrencyTracker()
             try await lock.withLock { outer in
                 async let first = lock.withLock { lease in
-                    await room.stay()
+                    await tracker.occupy()
                     return lease.fencingToken
                 }
                 async let second = lock.withLock { lease in
-                    await room.stay()
+                    await tracker.occupy()
                     return lease.fencingToken
                 }
                 async let third = lock.withLock { lease in
-                    await room.stay()
+                    await tracker.occupy()
                     return lease.fencingToken
                 }
                 let tokens = try await [first, second, third]
                 #expect(tokens == Array(repeating: outer.fencingToken, count: 3))
             }
-            #expect(room.most == 1)
+            #expect(tracker.peak == 1)
         }
     }
 
-    @Test func siblingsOfAGroupExcludeEachOtherAtEachDepth() async throws {
+    @Test func taskGroupSiblingsExcludeEachOtherAtEachDepth() async throws {
         try await Reentrant.withLock { lock in
-            let (upper, lower) = (Room(), Room())
+            let (upper, lower) = (ConcurrencyTracker(), ConcurrencyTracker())
             try await lock.withLock { outer in
                 try await withThrowingTaskGroup { group in
                     for _ in 0..<10 {
                         group.addTask {
                             try await lock.withLock { _ in
-                                await upper.stay()
+                                await upper.occupy()
                                 try await withThrowingTaskGroup { group in
                                     for _ in 0..<3 {
-                                        group.addTask { try await lock.withLock { _ in await lower.stay() } }
+                                        group.addTask { try await lock.withLock { _ in await lower.occupy() } }
                                     }
                                     try await group.waitForAll()
                                 }
@@ -133,23 +133,23 @@ import ZooKeeperTestKit
                 }
                 #expect(outer.isHeld)
             }
-            #expect(upper.most == 1)
-            #expect(lower.most == 1)
+            #expect(upper.peak == 1)
+            #expect(lower.peak == 1)
         }
     }
 
-    @Test func siblingsOfTaskAreAwaitedByTheOuterRelease() async throws {
+    @Test func outerReleaseWaitsForUnstructuredTaskThatJoined() async throws {
         try await Reentrant.withLock { lock in
             let (hasJoined, joined) = AsyncStream.makeStream(of: Void.self)
-            let (isNearlyOver, end) = AsyncStream.makeStream(of: Void.self)
-            let (mayGoOn, goOn) = AsyncStream.makeStream(of: Void.self)
+            let (isEnding, end) = AsyncStream.makeStream(of: Void.self)
+            let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
             let states = Recorder<Bool>()
             let outer = Task {
                 try await lock.withLock { outer in
                     Task {
                         try await lock.withLock { inner in
                             joined.yield()
-                            for await _ in mayGoOn { break }
+                            for await _ in mayProceed { break }
                             states.append(inner.isHeld && inner.fencingToken == outer.fencingToken)
                         }
                     }
@@ -158,29 +158,29 @@ import ZooKeeperTestKit
                 }
                 states.append(false)
             }
-            for await _ in isNearlyOver { break }
+            for await _ in isEnding { break }
             let waiter = Task { try await lock.withLock { $0.fencingToken } }
             try await untilChildren(of: lock, count: 2)
             #expect(states.all.isEmpty)
-            goOn.yield()
+            proceed.yield()
             try await outer.value
             #expect(states.all == [true, false])
             _ = try await waiter.value
         }
     }
 
-    @Test func whoWaitsForASiblingMayGiveUp() async throws {
+    @Test func waitForSiblingCanTimeOutOrBeCancelled() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { outer in
-                let (isIn, entered) = AsyncStream.makeStream(of: Void.self)
-                let (mayGoOn, goOn) = AsyncStream.makeStream(of: Void.self)
+                let (hasEntered, entered) = AsyncStream.makeStream(of: Void.self)
+                let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
                 let sibling = Task {
                     try await lock.withLock { _ in
                         entered.yield()
-                        for await _ in mayGoOn { break }
+                        for await _ in mayProceed { break }
                     }
                 }
-                for await _ in isIn { break }
+                for await _ in hasEntered { break }
                 #expect(try await lock.withLockIfAvailable { _ in 1 } == nil)
                 let error = await #expect(throws: LockError.self) {
                     try await lock.withLock(timeout: .milliseconds(500)) { _ in }
@@ -193,16 +193,16 @@ import ZooKeeperTestKit
                 let cancelled = Task { try await lock.withLock { _ in } }
                 cancelled.cancel()
                 await #expect(throws: LockError.cancelled(lock.path)) { try await cancelled.value }
-                // Those who gave up are in nobody's way.
+                // The calls that timed out or were cancelled do not block later ones.
                 let last = Task { try await lock.withLock { $0.fencingToken } }
-                goOn.yield()
+                proceed.yield()
                 try await sibling.value
                 #expect(try await last.value == outer.fencingToken)
             }
         }
     }
 
-    @Test func aDetachedTaskIsNoSibling() async throws {
+    @Test func detachedTaskDoesNotJoinLease() async throws {
         try await Reentrant.withLock { lock in
             try await lock.withLock { _ in
                 let task = Task.detached { try await lock.withLockIfAvailable { _ in 1 } }
@@ -212,27 +212,28 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func manyTasksInSomeOrderNeverMeet() async throws {
+    @Test func randomlyTimedTasksNeverOverlap() async throws {
         try await SharedServer.withRoot { configuration in
             var locks: [DistributedLock] = []
             for _ in 0..<3 {
                 locks.append(try await ZooKeeperClient.connect(configuration).lock("/lock", options: Reentrant.options))
             }
-            let (outside, inside) = (Room(), Room())
+            let (outside, inside) = (ConcurrencyTracker(), ConcurrencyTracker())
             let joins = Recorder<Bool>()
             try await withThrowingTaskGroup { group in
                 for number in 0..<60 {
                     let lock = locks[number % locks.count]
                     group.addTask {
                         try await lock.withLock { outer in
-                            await outside.stay()
+                            await outside.occupy()
                             for child in 0..<3 {
-                                // Some join, some come too late; none overlaps with another one of any chain.
+                                // Some tasks join the lease and others start too late. None may overlap a task from any
+                                // call chain.
                                 Task {
                                     try? await Task.sleep(for: .microseconds(Int.random(in: 0..<4000)))
                                     try await lock.withLock { inner in
                                         joins.append(inner.fencingToken == outer.fencingToken)
-                                        await inside.stay()
+                                        await inside.occupy()
                                     }
                                 }
                                 if child == 1 { try? await Task.sleep(for: .microseconds(Int.random(in: 0..<4000))) }
@@ -244,9 +245,9 @@ import ZooKeeperTestKit
             }
             while joins.all.count < 180 { try await Task.sleep(for: .milliseconds(5)) }
             for lock in locks { try await untilChildren(of: lock, count: 0) }
-            print("of 180 tasks \(joins.all.count { $0 }) have joined")
-            #expect(outside.most == 1)
-            #expect(inside.most == 1)
+            print("\(joins.all.count { $0 }) of 180 tasks joined the outer lease")
+            #expect(outside.peak == 1)
+            #expect(inside.peak == 1)
             for lock in locks { await lock.client.close() }
         }
     }

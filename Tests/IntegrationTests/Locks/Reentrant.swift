@@ -4,7 +4,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// A lock that may be asked for inside itself, on the shared server.
+/// Provides a reentrant lock on the shared server.
 enum Reentrant {
     static let options: DistributedLock.Options = {
         var options = DistributedLock.Options()
@@ -20,19 +20,19 @@ enum Reentrant {
     }
 }
 
-/// Counts who is in at the same time.
-final class Room: Sendable {
-    private let state = Locked((now: 0, most: 0))
+/// Records the largest number of tasks that are in a critical section at the same time.
+final class ConcurrencyTracker: Sendable {
+    private let state = Locked((now: 0, peak: 0))
 
-    func stay() async {
+    func occupy() async {
         state.withLock { state in
             state.now += 1
-            state.most = max(state.most, state.now)
+            state.peak = max(state.peak, state.now)
         }
         for _ in 0..<20 { await Task.yield() }
         try? await Task.sleep(for: .milliseconds(2))
         state.withLock { $0.now -= 1 }
     }
 
-    var most: Int { state.withLock { $0.most } }
+    var peak: Int { state.withLock { $0.peak } }
 }

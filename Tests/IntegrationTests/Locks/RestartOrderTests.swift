@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct RestartOrderTests {
-    /// Neighbours in the queue have different sessions, so each hand-over goes through the server.
+    /// Adjacent waiters use different sessions, so every handover goes through the server.
     @Test func waitersOfSeveralClientsKeepTheirOrderAcrossARestart() async throws {
         let count = 30
         try await TestServer.withPatience { server, configuration in

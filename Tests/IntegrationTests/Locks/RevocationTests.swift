@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct RevocationTests {
-    @Test func aHolderIsAskedAndGivesUpAndTheNextOneHolds() async throws {
+    @Test func revocationNotifiesHolderAndWaiterAcquiresAfterRelease() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
                 try await ZooKeeperClient.connect(configuration), try await ZooKeeperClient.connect(configuration)
@@ -19,22 +19,22 @@ import ZooKeeperTestKit
             var events = lease.events.makeAsyncIterator()
             #expect(lease.revocation == nil)
 
-            let asked = try #require(try await lock.revoke(reason: "my turn"))
-            #expect(asked.node == lease.node)
+            let target = try #require(try await lock.revoke(reason: "my turn"))
+            #expect(target.node == lease.node)
             guard case .revocationRequested(let request)? = await events.next() else {
-                Issue.record("not told")
+                Issue.record("expected a revocationRequested event")
                 return
             }
             #expect(request.reason == "my turn")
             #expect(request.pid ?? 0 > 0)
             #expect(lease.revocation == request)
             #expect(lease.isHeld)
-            // Its record is still there.
+            // The request did not overwrite the holder's owner record.
             let queue = try await theirs.queue(of: lock.path)
             #expect(queue.holder?.owner?.label == "slow one")
             #expect(queue.holder?.revocation == request)
             #expect(queue.waiting.first?.revocation == nil)
-            // A reader that comes later is told as well.
+            // A subscriber that starts later also receives the request.
             var later = lease.events.makeAsyncIterator()
             #expect(await later.next() == .revocationRequested(request))
 
@@ -45,20 +45,20 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneWhoWaitsIsToldWhenItHolds() async throws {
+    @Test func revokedWaiterIsNotifiedAfterGrant() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
             try await untilChildren(of: lock, count: 2)
             let waiter = try #require(try await client.queue(of: lock.path).waiting.first)
-            let asked = try await lock.revoke(token: waiter.fencingToken, reason: "not you")
-            #expect(asked?.node == waiter.node)
+            let target = try await lock.revoke(token: waiter.fencingToken, reason: "not you")
+            #expect(target?.node == waiter.node)
             await first.release()
             let lease = try await second.value
             var events = lease.events.makeAsyncIterator()
             guard case .revocationRequested(let request)? = await events.next() else {
-                Issue.record("not told")
+                Issue.record("expected a revocationRequested event")
                 return
             }
             #expect(request.reason == "not you")
@@ -66,7 +66,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aFreeLockHasNobodyToAsk() async throws {
+    @Test func revokingFreeLockReturnsNil() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             #expect(try await lock.revoke() == nil)
@@ -75,7 +75,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func onlyTheTokenThatIsNamedIsBroken() async throws {
+    @Test func breakRequiresMatchingToken() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
                 try await ZooKeeperClient.connect(configuration), try await ZooKeeperClient.connect(configuration)
@@ -92,7 +92,7 @@ import ZooKeeperTestKit
             #expect(holder?.fencingToken == lease.fencingToken)
             #expect("\(error as Any)".contains("\(lease.fencingToken)"))
             #expect(lease.isHeld)
-            // A request changes the version of the data; the token is what counts.
+            // A revocation request changes the znode's data version, but breaking depends only on the token.
             try await lock.revoke()
             var events = lease.events.makeAsyncIterator()
             let broken = try await lock.break(token: lease.fencingToken)
@@ -107,7 +107,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aHolderHasTheGraceToGoByItself() async throws {
+    @Test func breakWaitsForGracePeriod() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
@@ -115,7 +115,7 @@ import ZooKeeperTestKit
             try await ZooKeeperClient.with(client.configuration) { other in
                 let lock = try other.lock("/lock")
                 let breaking = Task { try await lock.break(token: lease.fencingToken, after: .seconds(60)) }
-                // Until it has seen the holder, it would find nobody with that token.
+                // Wait until `break` watches the holder. Releasing earlier would make it fail to find the token.
                 while try await watchers(of: lease.node) < 2 { await Task.yield() }
                 await lease.release()
                 #expect(try await breaking.value == nil)
@@ -136,22 +136,22 @@ import ZooKeeperTestKit
         }
     }
 
-    /// How many sessions watch a node whose name is known nowhere else.
+    /// Returns the number of sessions that watch `node`, whose name must be unique on the server.
     private func watchers(of node: NodePath) async throws -> Int {
         let lines = try await SharedServer.server.value.fourLetterWord("wchp").split(separator: "\n")
         guard let index = lines.firstIndex(where: { $0.hasSuffix(node.name) }) else { return 0 }
         return lines[(index + 1)...].prefix { !$0.hasPrefix("/") }.count
     }
 
-    /// As another program changes the node at the same time.
-    @Test func requestsThatCrossAreBothWritten() async throws {
+    /// Simulates other processes updating the znode concurrently.
+    @Test func concurrentRevocationRequestsAreAllWritten() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
-            let told = Recorder<RevocationRequest>()
+            let received = Recorder<RevocationRequest>()
             let events = lease.events
             let listener = Task {
-                for await case .revocationRequested(let request) in events { told.append(request) }
+                for await case .revocationRequested(let request) in events { received.append(request) }
             }
             try await withThrowingTaskGroup { group in
                 for number in 0..<5 { group.addTask { _ = try await lock.revoke(reason: "\(number)") } }
@@ -159,15 +159,15 @@ import ZooKeeperTestKit
             }
             let last = try #require(try await client.queue(of: lock.path).holder?.revocation)
             #expect(try await client.exists(lease.node)?.version == 5)
-            // Requests that come faster than they are read show as one; the last is always told.
-            while told.all.last != last { await Task.yield() }
-            #expect(Set(told.all).count == told.all.count)
+            // Requests that arrive faster than the holder reads them are coalesced, but the last is always delivered.
+            while received.all.last != last { await Task.yield() }
+            #expect(Set(received.all).count == received.all.count)
             await lease.release()
             await listener.value
         }
     }
 
-    @Test func contendersOfOtherLibraries() async throws {
+    @Test func revocationInteroperatesWithCurator() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/lock")
             let lock = try client.lock("/lock")
@@ -190,7 +190,7 @@ import ZooKeeperTestKit
             try await client.delete(fixed.path)
             try await client.delete(revocable.path)
 
-            // And the other way round: as Curator's Revoker does it.
+            // The opposite direction: revoke our lease the way Curator's Revoker does.
             let lease = try await lock.acquire()
             var events = lease.events.makeAsyncIterator()
             try await client.set(lease.node, data: Array("__REVOKE__".utf8))
@@ -199,8 +199,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Requests of a task that is cancelled end with an error of their own, which is no reason of the body's.
-    @Test func aBodyThatIsToldToStopInTheMiddleOfARequestHasLostTheLock() async throws {
+    /// Losing the lock cancels the body, so its pending request throws. That error is only a side effect, and
+    /// `withLock` must report the loss instead.
+    @Test func lockLossDuringRequestIsReportedAsLost() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let (_, watch) = try await client.existsAndWatch(NodePath("/nothing"))
@@ -218,7 +219,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aReasonIsNotABook() async throws {
+    @Test func oversizedReasonIsRejected() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()

@@ -5,16 +5,17 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// As many waiters as a process may come to have; `WAITERS` sets how many.
+/// Tests a very large number of waiters in one process. Set `WAITERS` to change the number.
 @Suite(
-    .alone, .enabled(if: !Sanitizer.isOn, "a sanitizer needs more memory than is measured")) struct ScaleTests
+    .alone, .enabled(if: !Sanitizer.isOn, "a sanitizer distorts the memory measurements")) struct ScaleTests
 {
     private static let waiters = ProcessInfo.processInfo.environment["WAITERS"].flatMap(Int.init) ?? 10_000
 
-    /// They all ask at once, in one session. The server goes away and comes back while they enter, so that thousands have to find out whether they
-    /// have a node, and again in the middle of their turns.
-    @Test(.runsInOwnProcess) func allWaitersAreServedInOrderAlsoAcrossARestart() async throws {
-        // They keep the threads busy that all clients of a process share.
+    /// All waiters request the lock concurrently in one session. The server restarts while they join the queue, so
+    /// thousands of them must find out whether their znode was created. It restarts again when half of them have been
+    /// served.
+    @Test(.runsInOwnProcess) func allWaitersAreServedInOrderAcrossRestarts() async throws {
+        // Use a child process, because the waiters saturate the threads that all clients in a process share.
         let result = await #expect(processExitsWith: .success, observing: [\.standardOutputContent]) {
             try await ScaleTests().serveAll()
         }
@@ -23,12 +24,12 @@ import ZooKeeperTestKit
 
     private func serveAll() async throws {
         let count = Self.waiters
-        // While ten thousand enter, proofs of a lease wait behind their requests.
+        // Use long sessions, because heartbeats queue behind the requests of 10,000 joining waiters.
         try await TestServer.withPatience { server, configuration in
             let client = try await ZooKeeperClient.connect(configuration.with(sessionTimeout: .seconds(30)))
             let (states, follower) = follow(client)
             let (session, lock) = (client.sessionID, try client.lock("/lock"))
-            // In a session of its own, whose proofs do not wait behind thousands of requests.
+            // The holder has its own session so that its heartbeats do not queue behind thousands of requests.
             let holder = try await ZooKeeperClient.connect(configuration)
             let head = try await holder.lock("/lock").acquire()
             let tokens = Recorder<FencingToken>()
@@ -50,7 +51,7 @@ import ZooKeeperTestKit
                         await lease.release()
                     }
                 }
-                // A task like the others, so that an error of theirs ends it.
+                // Run this in the group too, so that an error in any waiter cancels it.
                 group.addTask {
                     try await untilChildren(of: lock.path, client) { $0 > count / 4 }
                     try await restart()
@@ -60,18 +61,19 @@ import ZooKeeperTestKit
                             + "\((residentKilobytes("VmRSS") - memory) * 1024 / count) bytes each")
                     await head.release()
                 }
-                // `waitForAll()` would throw an error only when everybody has ended.
+                // `waitForAll()` would not throw until every task had finished.
                 for try await _ in group {}
             }
             print(
-                "all served \((ContinuousClock.now - start).milliseconds) ms after they came; "
+                "all served \((ContinuousClock.now - start).milliseconds) ms after the start; "
                     + "restarts took \(restarts.all.map(\.milliseconds)) ms; "
                     + "peak memory \(residentKilobytes("VmHWM") / 1024) MiB")
             #expect(tokens.all.count == count)
             #expect(tokens.all == tokens.all.sorted())
             try await expectNobodyLeft(at: lock.path, client, within: .seconds(60))
             #expect(client.sessionID == session)
-            // One connection more than restarts: whoever cannot set its watches again would connect over and over.
+            // Expect one connection per restart plus the initial one. A client that cannot restore its watches would
+            // reconnect repeatedly.
             #expect(restarts.all.count == 2)
             #expect(states.all.count { $0 == .connected } == 3, "\(states.all)")
             follower.cancel()

@@ -4,14 +4,15 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What locks cost the servers, by the servers' own counters: the same on a quick machine and on a busy one, as times are not.
+/// Measures the server load that locks cause, using the server's own counters. Unlike timings, these are the same on
+/// fast and busy machines.
 @Suite(
-    .weighty, .enabled(if: !Sanitizer.isOn, "a sanitizer makes a run so long that upkeep is most of its traffic"))
+    .weighty, .enabled(if: !Sanitizer.isOn, "a sanitizer slows the run until heartbeats dominate the traffic"))
 struct TrafficTests {
-    /// What a server has counted since it started.
+    /// A server's counters since it started.
     private struct Counters {
         var requests = 0
-        /// Events that were due to a deletion: one for each session that watched the node.
+        /// The number of watch events for deleted znodes. Each session that watched the znode counts once.
         var deletions = 0
         var otherEvents = 0
         var bytesReceived = 0
@@ -44,32 +45,33 @@ struct TrafficTests {
     private static let sessions = 8
     private static let timeout = Duration.seconds(40)
 
-    /// What `body` makes of traffic, without what upkeep may have made meanwhile.
+    /// Measures the traffic that `body` causes, minus an allowance for heartbeats sent in the meantime.
     private func measure(_ body: ([ZooKeeperClient]) async throws -> Int) async throws -> Traffic {
         var settings = TestServer.Configuration()
-        // For sessions so long that their upkeep is next to nothing.
+        // Allow sessions long enough for heartbeat traffic to be negligible.
         settings.tickTime = .seconds(2)
         return try await TestServer.with(settings) { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
                 .with(sessionTimeout: Self.timeout)
             var clients: [ZooKeeperClient] = []
             for _ in 0..<Self.sessions { clients.append(try await ZooKeeperClient.connect(configuration)) }
-            // The path is made by the first.
+            // Create the lock path before measuring.
             await (try clients[0].lock("/lock").acquire()).release()
             let (before, start) = (try await Counters(server), ContinuousClock.now)
             let grants = try await body(clients)
             let (after, elapsed) = (try await Counters(server), ContinuousClock.now - start)
             for client in clients { await client.close() }
-            // Two proofs when a session begins to hold or to be next, then one for each sixth of a session timeout.
-            let upkeep = Self.sessions * (3 + Int(elapsed / (Self.timeout / 6)))
+            // A session sends two quorum writes when it becomes the holder or next in line, then one every 1/6 of the
+            // session timeout.
+            let heartbeats = Self.sessions * (3 + Int(elapsed / (Self.timeout / 6)))
             return Traffic(
-                grants: grants, requests: after.requests - before.requests - upkeep,
+                grants: grants, requests: after.requests - before.requests - heartbeats,
                 deletions: after.deletions - before.deletions, otherEvents: after.otherEvents - before.otherEvents,
                 bytesReceived: after.bytesReceived - before.bytesReceived)
         }
     }
 
-    /// All enter before the first releases.
+    /// Queues `depth` waiters behind a holder, then releases the lock. Returns the number of grants.
     private func chain(_ depth: Int, _ clients: [ZooKeeperClient]) async throws -> Int {
         let head = try await clients[0].lock("/lock").acquire()
         try await withThrowingTaskGroup { group in
@@ -84,20 +86,20 @@ struct TrafficTests {
         return depth + 1
     }
 
-    /// The number of requests does not depend on the length of the queue, and neither does that of the sessions that are woken.
-    @Test(arguments: [10, 100, 400]) func ofAQueue(depth: Int) async throws {
+    /// Neither the requests nor the sessions woken per grant depend on the length of the queue.
+    @Test(arguments: [10, 100, 400]) func trafficPerGrantIsIndependentOfQueueDepth(depth: Int) async throws {
         let traffic = try await measure { try await chain(depth, $0) }
-        // Whoever looks on here lists the queue whenever it has changed since the last list, and once more.
+        // The test itself lists the queue once initially and again after each change, so subtract those requests.
         let watching = traffic.otherEvents + 1
         let requests = Double(traffic.requests - watching) / Double(traffic.grants)
-        print("a queue of \(depth): \(requests) requests for each acquire and release, \(traffic)")
+        print("a queue of \(depth): \(requests) requests per acquire and release, \(traffic)")
         #expect(requests <= 7)
-        // The next one, and the one behind that, who learns that the next one is the head. The third is the echo to whoever releases: its
-        // own watch on its own node.
+        // Each release notifies three sessions: the next waiter, the waiter behind it (which learns that its
+        // predecessor is now the head), and the releasing holder, which watches its own znode.
         #expect(traffic.deletions <= 3 * traffic.grants)
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(50))) func ofContention() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(50))) func contendedLockTrafficIsBounded() async throws {
         let traffic = try await measure { clients in
             try await withThrowingTaskGroup { group in
                 for client in clients {
@@ -113,16 +115,19 @@ struct TrafficTests {
         print("eight sessions on one lock: \(traffic)")
         #expect(traffic.requests <= 7 * traffic.grants)
         #expect(traffic.deletions <= 3 * traffic.grants)
-        // A session that starts well ahead of the others has the lock to itself for a while, and then watches the path. The first one that
-        // waits ends that.
+        // A session that starts well before the others finds the lock uncontended for a while and starts watching the
+        // lock path. It stops when the first waiter arrives.
         #expect(traffic.otherEvents <= Self.sessions)
     }
 
-    /// A create and a delete. The first few times the queue is listed as well, and the own node is looked after where it is held for longer.
+    /// Each cycle costs one create and one delete. The first few cycles also list the queue, and a holder watches its
+    /// own znode if it holds the lock for longer.
     @Test(
         arguments: [DistributedLock.Release.awaited, .background],
         [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 4)])
-    func ofAFreeLock(release: DistributedLock.Release, fairness: DistributedLock.Fairness) async throws {
+    func uncontendedLockNeedsAboutTwoRequests(release: DistributedLock.Release, fairness: DistributedLock.Fairness)
+        async throws
+    {
         var options = DistributedLock.Options()
         options.release = release
         options.fairness = fairness
@@ -134,14 +139,15 @@ struct TrafficTests {
         print("a free lock, \(release), \(fairness): \(traffic)")
         #expect(Double(traffic.requests) <= 2.5 * Double(traffic.grants))
         #expect(traffic.bytesReceived <= 300 * traffic.grants)
-        // A release is on its way ahead of the next entry, which has nobody in front to wait for. On a machine so slow that a cycle takes the time
-        // for which an empty queue is counted on, some look after their own node: but not each.
+        // Each delete is sent before the next create, so the new contender has no predecessor to watch. On a very slow
+        // machine, a cycle can take as long as the fast path assumes the queue stays empty. Some holders then watch
+        // their own znode, but not all.
         #expect(traffic.deletions <= traffic.grants / 4)
         #expect(traffic.otherEvents == 0)
     }
 
-    /// They look at nodes that their own session watches already: each asks for its own only.
-    @Test func ofTasksOfOneSession() async throws {
+    /// A task's predecessor is already watched by the same session, so each task sets a watch only on its own znode.
+    @Test func tasksInOneSessionShareWatches() async throws {
         let traffic = try await measure { clients in
             let lock = try clients[0].lock("/lock")
             try await withThrowingTaskGroup { group in
@@ -155,19 +161,19 @@ struct TrafficTests {
             return 16 * 50
         }
         print("sixteen tasks of one session on one lock: \(traffic)")
-        // To create, to watch the own node, to delete; now and then to list.
+        // One request each to create, watch and delete the znode, plus an occasional listing.
         #expect(Double(traffic.requests) <= 4 * Double(traffic.grants))
     }
 
-    @Test func ofSeveralFreeLocks() async throws {
+    @Test func uncontendedMultiLockNeedsFewRequests() async throws {
         let count = 8
         let traffic = try await measure { clients in
             let locks = try clients[0].multiLock((0..<count).map { "/several/\($0)" })
             for _ in 0..<200 { await (try locks.acquire()).release() }
             return 200
         }
-        print("\(count) free locks at once: \(traffic)")
-        // A transaction to take them, one to release them.
+        print("\(count) free locks in one multi-lock: \(traffic)")
+        // One transaction acquires all the locks and another releases them.
         #expect(Double(traffic.requests) <= 3.5 * Double(traffic.grants))
     }
 }

@@ -8,7 +8,8 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Turns within a process, on a real server, with other processes in the queue.
+/// Tests per-process fairness, where tasks take turns on one znode, against a real server with other processes in the
+/// queue.
 @Suite(.weighty, .serialized) struct TurnTests {
     private static func options(_ maxConsecutive: Int, linger: Duration = .zero) -> DistributedLock.Options {
         var options = DistributedLock.Options()
@@ -16,7 +17,7 @@ import ZooKeeperTestKit
         return options
     }
 
-    /// One turn, as it was written down by whoever had it.
+    /// One turn, as logged by the process that took it.
     private struct Turn {
         var process: Int32
         var token: FencingToken
@@ -48,7 +49,7 @@ import ZooKeeperTestKit
         ).terminationStatus
     }
 
-    /// How often tasks of this process have the lock in a second.
+    /// Returns how many times per second the tasks of this process acquire the lock.
     private static func rate(
         _ client: ZooKeeperClient, _ path: String, _ options: DistributedLock.Options, tasks: Int, for length: Duration
     ) async throws -> Double {
@@ -70,7 +71,7 @@ import ZooKeeperTestKit
         return Double(turns.value) / ((ContinuousClock.now - start) / .seconds(1))
     }
 
-    /// How many times as fast as in a debug build is asked for: rates there are those of unoptimized code.
+    /// Whether this is a release build. Debug builds run unoptimized code, so the tests require a smaller speed-up.
     private static var isRelease: Bool {
         #if DEBUG
         false
@@ -81,9 +82,9 @@ import ZooKeeperTestKit
 
     // MARK: Rates
 
-    /// Both in short pieces, of which the best ones are compared: other work on the machine comes and goes.
+    /// Measures both modes in short bursts and compares the best of each, because the machine's load varies.
     @Test(.allowsForLateness(of: .milliseconds(200)))
-    func tasksOfOneProcessTakeTurnsManyTimesAsOftenAsStrictly() async throws {
+    func perProcessFairnessIsManyTimesFasterThanStrict() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 var (strict, turns) = (0.0, 0.0)
@@ -93,15 +94,16 @@ import ZooKeeperTestKit
                     turns = max(turns, try await Self.rate(client, "/turns", Self.options(100), tasks: 64, for: length))
                 }
                 print(
-                    "64 tasks: \(Int(strict)) a second strictly, \(Int(turns)) in turns: \(Int(turns / strict)) times")
+                    "64 tasks: \(Int(strict))/s strict, \(Int(turns))/s per-process (\(Int(turns / strict)) times as fast)"
+                )
                 if !Sanitizer.isOn { #expect(turns >= strict * (Self.isRelease ? 50 : 5)) }
                 try await untilChildren(of: NodePath("/turns"), client, count: 0)
             }
         }
     }
 
-    /// The floor: what a cycle of nothing but the requests takes, create and list, and delete, one after the other.
-    @Test func takingAgainWhatLingersCostsNoRoundTrip() async throws {
+    /// The baseline is a cycle of bare requests: a concurrent create and list, followed by a delete.
+    @Test func reacquiringLingeringLockNeedsNoRoundTrip() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let lock = try client.lock("/lock", options: Self.options(100, linger: .seconds(60)))
@@ -123,9 +125,9 @@ import ZooKeeperTestKit
                 }
                 let turn = (ContinuousClock.now - again) / turns
                 let ratio = Int(floor / turn)
-                print("create and list, delete: \(floor); a turn with what lingers: \(turn): \(ratio) times as fast")
+                print("create, list and delete: \(floor); turn on a lingering lock: \(turn) (\(ratio) times as fast)")
                 if !Sanitizer.isOn { #expect(ratio >= (Self.isRelease ? 100 : 10)) }
-                // However often it was taken, there was one znode.
+                // Every acquisition used the same znode.
                 let next = try await lock.acquire()
                 #expect(next.fencingToken.turn == UInt32(turns + 2))
                 await next.release()
@@ -133,7 +135,7 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A server that does not answer is not asked.
+    /// Turns send no requests, so they continue while the server is paused.
     @Test func turnsDoNotWaitForTheServers() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
@@ -148,7 +150,7 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Others
+    // MARK: Other processes
 
     @Test(arguments: [(1, 1), (5, 5), (10, 0), (50, 3)])
     func anotherProcessGetsItsTurnWithinTheBound(maxConsecutive: Int, theirs: Int) async throws {
@@ -163,7 +165,7 @@ import ZooKeeperTestKit
                     servers, file, tasks: 64, rounds: rounds, maxConsecutive: maxConsecutive)
                 async let second = Self.work(
                     servers, file, tasks: 64, rounds: rounds, maxConsecutive: theirs)
-                // Both are in the queue, strictly with all of their tasks.
+                // Wait until both processes are queued. With strict fairness, each task has its own znode.
                 try await untilChildren(of: gate.path, client, count: theirs == 0 ? 66 : 3)
                 await gate.release()
                 #expect(try await first == .exited(0))
@@ -173,7 +175,7 @@ import ZooKeeperTestKit
             let turns = try Self.turns(in: file)
             #expect(turns.count == 2 * 64 * rounds)
             #expect(zip(turns, turns.dropFirst()).allSatisfy { $0.token < $1.token })
-            // Whose tasks are through leaves the other alone; they are in their last rounds at the same time.
+            // Once one process finishes, the other is uncontended, so ignore the last few rounds of each.
             let processes = Set(turns.map(\.process))
             #expect(processes.count == 2)
             let last =
@@ -181,37 +183,38 @@ import ZooKeeperTestKit
                     turns.indices.filter { turns[$0].process == process }.dropLast(3 * 64).last
                 }.min() ?? 0
             var most: [Int32: Int] = [:]
-            let stays = Dictionary(grouping: turns[...last], by: \.token.rawValue).values
-            for shared in stays { most[shared[0].process] = max(most[shared[0].process] ?? 0, shared.count) }
-            let long = stays.count { $0.count > max(maxConsecutive, theirs) }
+            let turnsByNode = Dictionary(grouping: turns[...last], by: \.token.rawValue).values
+            for shared in turnsByNode { most[shared[0].process] = max(most[shared[0].process] ?? 0, shared.count) }
+            let long = turnsByNode.count { $0.count > max(maxConsecutive, theirs) }
             print(
-                "turns with one znode, of \(maxConsecutive) and \(theirs) at most: \(most.values.sorted());",
-                "\(long) of \(stays.count) longer")
+                "most turns per znode, with limits of \(maxConsecutive) and \(theirs): \(most.values.sorted());",
+                "\(long) of \(turnsByNode.count) znodes exceeded the limit")
             if theirs > 0 {
                 #expect(most.values.sorted() == [theirs, maxConsecutive].sorted())
             } else {
-                // Tasks of one session hand over faster than they queue again: all of them may be out of the queue at a time, or their process
-                // does not run for a moment, and then there is nobody to make way for.
-                #expect(long * 50 <= stays.count && most.values.min() == 1)
+                // Tasks in one session hand over the lock faster than they rejoin the queue. The strict process can
+                // therefore briefly have no znode queued, as it can when it is descheduled. The other process then has
+                // no waiter to yield to.
+                #expect(long * 50 <= turnsByNode.count && most.values.min() == 1)
             }
-            // Both had their turn again and again.
+            // The lock alternated between the two processes repeatedly.
             let changes = zip(turns[...last], turns[...last].dropFirst()).count { $0.process != $1.process }
             #expect(changes >= last / (max(64, maxConsecutive) + max(1, theirs)))
         }
     }
 
-    /// From the news of one who comes later, no more turns are taken than the bound allows.
-    @Test func whoeverComesLaterWaitsForTheNewsAndTheBound() async throws {
+    /// Once the holding process is notified of a new contender, it takes at most `maxConsecutive` more turns.
+    @Test func newContenderWaitsAtMostMaxConsecutiveTurnsAfterNotification() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let lock = try client.lock("/lock", options: Self.options(20))
-                let (turns, isOver) = (Counter(), Counter())
+                let (turns, stopFlag) = (Counter(), Counter())
                 let tasks = (0..<64).map { _ in
                     Task {
-                        while isOver.value == 0 {
+                        while stopFlag.value == 0 {
                             let lease = try await lock.acquire()
                             turns.add()
-                            // About as long as a short piece of work takes.
+                            // Simulate a short piece of work.
                             try? await Task.sleep(for: .milliseconds(1))
                             await lease.release()
                         }
@@ -223,26 +226,26 @@ import ZooKeeperTestKit
                         let entered = Promise<String>()
                         async let newcomer = other.lock("/lock").acquire { entered.resolve(String($0.node.name)) }
                         let name = await entered.value()
-                        // The one who takes turns is told of the newcomer no later than this.
+                        // By the time this watch fires, the holding client has been notified of the new contender.
                         for try await names in client.childrenChanges(of: lock.path) where names.contains(name) {
                             break
                         }
                         let before = turns.value
                         let lease = try await newcomer
                         let waited = turns.value - before
-                        print("a newcomer waited for \(waited) turns of 20 at most")
+                        print("a new contender waited for \(waited) turns (limit: 20)")
                         #expect(waited <= 20)
                         await lease.release()
                     }
                 }
-                isOver.add()
+                stopFlag.add()
                 for task in tasks { try await task.value }
                 try await untilChildren(of: lock, count: 0)
             }
         }
     }
 
-    @Test func aNewcomerWaitsForOneEventAndOneDeleteLonger() async throws {
+    @Test func lingeringDelaysNewContenderByOneEventAndOneDelete() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 try await ZooKeeperClient.with(.quiet(server.connectString)) { other in
@@ -255,7 +258,7 @@ import ZooKeeperTestKit
                         free.append(ContinuousClock.now - start)
                         await lease.release()
                         await (try await lingering.acquire()).release()
-                        // The watch is set.
+                        // This round trip ensures that the watch has been set.
                         _ = try await client.exists(.root)
                         let again = ContinuousClock.now
                         let next = try await strict.acquire(timeout: .seconds(10))
@@ -263,7 +266,7 @@ import ZooKeeperTestKit
                         await next.release()
                     }
                     let (median, longer) = (free.sorted()[25], given.sorted()[25])
-                    print("a lock that is free: \(median); one that lingers elsewhere: \(longer)")
+                    print("free lock: \(median); lock lingering in another session: \(longer)")
                     // An event and a delete take no longer than a few round trips.
                     if !Sanitizer.isOn { #expect(longer < median * 10 + .milliseconds(5)) }
                     #expect(given.allSatisfy { $0 < .seconds(5) })
@@ -272,9 +275,9 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Losses
+    // MARK: Lock loss
 
-    @Test func whenTheSessionExpiresTheNextOnesGoOnInTheNext() async throws {
+    @Test func waitingTasksContinueInNewSessionAfterExpiry() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let lock = try client.lock("/lock", options: Self.options(1000, linger: .seconds(60)))
@@ -295,7 +298,7 @@ import ZooKeeperTestKit
                 #expect(tokens.all.allSatisfy { $0.rawValue > lease.fencingToken.rawValue })
                 #expect(zip(tokens.all, tokens.all.dropFirst()).allSatisfy { $0 < $1 })
                 #expect(Set(tokens.all.map(\.rawValue)).count == 1)
-                // It is over all the same.
+                // The lease has already ended, so releasing it must not affect the new znode.
                 await lease.release()
                 #expect(try await client.children(lock.path).count == 1)
             }

@@ -3,7 +3,8 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The body of `withLock` runs where its caller does. This target is built with the language mode alone, as most users' are.
+/// Tests that the body of `withLock` runs in its caller's isolation. Like most users' code, this target sets only the
+/// language mode and enables no additional features.
 @Suite(.light) struct WithLockIsolationTests {
     /// Not `Sendable`.
     final class Ledger { var entries = 0 }
@@ -39,7 +40,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test func anActorsStateMayBeChanged() async throws {
+    @Test func bodyCanMutateActorState() async throws {
         try await SharedServer.withClient { client in
             let shop = try Shop(client)
             async let first = shop.sell()
@@ -52,7 +53,7 @@ import ZooKeeperLocks
         }
     }
 
-    @MainActor @Test func theMainActorsStateMayBeChanged() async throws {
+    @MainActor @Test func bodyCanMutateMainActorState() async throws {
         let ledger = Ledger()
         try await SharedServer.withClient { client in
             try await client.lock("/lock").withLock { _ in
@@ -65,7 +66,7 @@ import ZooKeeperLocks
         #expect(ledger.entries == 1)
     }
 
-    @Test func capturedVariablesAndResultsThatAreNotSendable() async throws {
+    @Test func bodyCanCaptureAndReturnNonSendableValues() async throws {
         try await SharedServer.withClient { client in
             var total = 0
             let ledger = Ledger()
@@ -82,7 +83,7 @@ import ZooKeeperLocks
         }
     }
 
-    @Test nonisolated func fromNowhereInParticular() async throws {
+    @Test nonisolated func withLockWorksFromNonisolatedContext() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             async let first: Int = lock.withLock { _ in 1 }
@@ -131,7 +132,7 @@ import ZooKeeperLocks
             let lock = try client.lock("/lock")
             let caller = Task {
                 withUnsafeCurrentTask { $0?.cancel() }
-                _ = try await lock.withLock { _ in Issue.record("ran") }
+                _ = try await lock.withLock { _ in Issue.record("the body should not have run") }
             }
             await #expect(throws: LockError.cancelled(lock.path)) { try await caller.value }
         }

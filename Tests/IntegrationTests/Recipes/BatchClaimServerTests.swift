@@ -3,11 +3,11 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Batches of claims with a real server.
+/// Tests batch claims against a real server.
 struct BatchClaimServerTests {
     private static func items(_ count: Int) -> [String] { (0..<count).map { "row-\($0)" } }
 
-    @Test(.light) func theTokenIsTheTransactionThatCreatedTheClaim() async throws {
+    @Test(.light) func fencingTokenIsCzxidOfClaimNode() async throws {
         try await SharedServer.withClient { client in
             let jobs = try client.batchClaim("/jobs/rows")
             let batch = try await jobs.claim(Self.items(20), upTo: 20)
@@ -31,14 +31,14 @@ struct BatchClaimServerTests {
         }
     }
 
-    @Test(.weighty) func thousandsOfItemsAreClaimedAndReleasedAtOnce() async throws {
+    @Test(.weighty) func thousandsOfItemsAreClaimedAndReleasedInBulk() async throws {
         try await SharedServer.withClient { client in
             let jobs = try client.batchClaim("/jobs")
             let items = Self.items(5000)
             let first = try await timing("3000 claims") { try await jobs.claim(items, upTo: 3000) }
             #expect(first.count == 3000)
-            // With what is taken in front of it.
-            let second = try await timing("50 claims behind 3000 that are taken") {
+            // This claim has to skip the 3,000 items that are already claimed.
+            let second = try await timing("50 claims after skipping 3000 claimed items") {
                 try await jobs.claim(items, upTo: 50)
             }
             #expect(second.items.map(\.id) == Array(items[3000..<3050]))
@@ -46,14 +46,14 @@ struct BatchClaimServerTests {
                 await first.release()
                 await second.release()
             }
-            // A release of so many may take longer than it waits.
+            // Deleting this many znodes can take longer than `release()` waits.
             try await untilChildren(of: NodePath("/jobs/claims"), client, count: 0)
             try await untilChildren(of: NodePath("/jobs/attempts"), client, count: 0)
         }
     }
 
-    /// Six who take all there is, again and again, with the same list.
-    @Test(.weighty) func manyWhoWantTheSameItemsShareThem() async throws {
+    /// Six clients repeatedly claim batches from the same list until no items remain.
+    @Test(.weighty) func competingClientsProcessEachItemOnce() async throws {
         try await SharedServer.withRoot { configuration in
             let owners = Recorder<String>()
             try await withThrowingTaskGroup { group in

@@ -7,17 +7,18 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Candidates in processes of their own; the leader is killed with SIGKILL again and again. `ELECTION_KILLS` says how often.
+/// Runs each candidate in its own process and repeatedly kills the leader with SIGKILL. `ELECTION_KILLS` sets the
+/// number of kills.
 ///
-/// Each leader writes its token, every few milliseconds, to the end of one file. The order of its lines is that of what happened, without
-/// anybody's clock: two leaders at a time would show as tokens that alternate.
+/// Each leader appends its token to a shared file every few milliseconds. The line order gives the order of events
+/// without relying on any clock, so two simultaneous leaders would show up as alternating tokens.
 @Suite(.weighty) struct ElectionKillTests {
     private static let kills = getenv("ELECTION_KILLS").flatMap { Int(String(cString: $0)) } ?? 4
     private static let sessionTimeout = Duration.seconds(6)
     private static let tick = Duration.milliseconds(500)
 
-    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes every thread late"))
-    func theLeaderIsKilledAgainAndAgain() async throws {
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer delays every thread"))
+    func leadersNeverOverlapWhenRepeatedlyKilled() async throws {
         var settings = TestServer.Configuration()
         settings.tickTime = Self.tick
         try await TestServer.with(settings) { server in
@@ -36,8 +37,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// One line of the file: a moment of somebody's leadership.
-    private struct Moment: Hashable {
+    /// One line of the file, which shows that a process was the leader at that point.
+    private struct LeaderRecord: Hashable {
         var token: Int64
         var pid: pid_t
     }
@@ -47,17 +48,17 @@ import ZooKeeperTestKit
         var gaps: [Duration] = []
         var leader = try await self.leader(in: file, after: 0)
         for _ in 0..<Self.kills {
-            _ = try await living(election, but: killed)
-            // On a busy machine it may have lost its office meanwhile.
+            _ = try await liveCandidates(election, but: killed)
+            // On a busy machine, the leader may have changed in the meantime.
             repeat {
                 try await Task.sleep(for: .milliseconds(10))
                 leader = try await self.leader(in: file, after: 0)
-            } while try moments(in: file).count(where: { $0 == leader }) < 50
-            // Whom the election names is who leads.
-            let named = try #require(try await election.leader())
-            #expect(named.fencingToken.rawValue == leader.token)
-            #expect(named.owner?.pid == leader.pid)
-            #expect(named.data == Array("\(leader.pid)".utf8))
+            } while try records(in: file).count(where: { $0 == leader }) < 50
+            // The leader that the election reports must be the process that is acting as leader.
+            let reported = try #require(try await election.leader())
+            #expect(reported.fencingToken.rawValue == leader.token)
+            #expect(reported.owner?.pid == leader.pid)
+            #expect(reported.data == Array("\(leader.pid)".utf8))
             let start = ContinuousClock.now
             try #require(Glibc.kill(leader.pid, SIGKILL) == 0)
             killed.insert(leader.pid)
@@ -65,38 +66,38 @@ import ZooKeeperTestKit
             leader = try await self.leader(in: file, after: leader.token)
             gaps.append(.now - start)
         }
-        for pid in try await living(election, but: killed) { _ = Glibc.kill(pid, SIGKILL) }
+        for pid in try await liveCandidates(election, but: killed) { _ = Glibc.kill(pid, SIGKILL) }
 
-        let moments = try self.moments(in: file)
-        let alternations = zip(moments, moments.dropFirst()).count { $0.token > $1.token }
-        let leaders = Set(moments)
+        let records = try self.records(in: file)
+        let alternations = zip(records, records.dropFirst()).count { $0.token > $1.token }
+        let leaders = Set(records)
         print(
-            "\(Self.kills) leaders killed: the next one led after \(gaps.min() ?? .zero) to \(gaps.max() ?? .zero);",
-            "\(leaders.count) leaders, \(moments.count) moments, \(alternations) of them out of order")
+            "\(Self.kills) leaders killed: failover took \(gaps.min() ?? .zero) to \(gaps.max() ?? .zero);",
+            "\(leaders.count) leaders, \(records.count) records, \(alternations) of them out of order")
         #expect(alternations == 0)
         #expect(Set(leaders.map(\.token)).count == leaders.count)
         #expect(leaders.count > Self.kills)
         #expect(gaps.allSatisfy { $0 <= Self.sessionTimeout + Self.tick + .seconds(1) }, "\(gaps)")
     }
 
-    /// The candidates, when there are three again that live.
-    private func living(_ election: LeaderElection, but killed: Set<pid_t>) async throws -> [pid_t] {
+    /// Waits until three live candidates are queued and returns their process IDs.
+    private func liveCandidates(_ election: LeaderElection, but killed: Set<pid_t>) async throws -> [pid_t] {
         for try await queue in election.client.queueChanges(of: election.path) {
-            let living = queue.entries.compactMap { $0.owner?.pid }.filter { !killed.contains($0) }
-            if living.count == 3 { return living }
+            let liveCandidates = queue.entries.compactMap { $0.owner?.pid }.filter { !killed.contains($0) }
+            if liveCandidates.count == 3 { return liveCandidates }
         }
         throw CancellationError()
     }
 
-    /// Who leads after that one, when it has begun to.
-    private func leader(in file: String, after token: Int64) async throws -> Moment {
+    /// Waits for a leader with a token greater than `token` to write to the file, and returns its latest record.
+    private func leader(in file: String, after token: Int64) async throws -> LeaderRecord {
         while true {
-            if let last = try moments(in: file).last, last.token > token { return last }
+            if let last = try records(in: file).last, last.token > token { return last }
             try await Task.sleep(for: .milliseconds(5))
         }
     }
 
-    private func moments(in file: String) throws -> [Moment] {
+    private func records(in file: String) throws -> [LeaderRecord] {
         guard let data = FileManager.default.contents(atPath: file) else { return [] }
         return String(decoding: data, as: UTF8.self).split(separator: "\n").compactMap { line in
             let fields = line.split(separator: " ")
@@ -104,11 +105,11 @@ import ZooKeeperTestKit
             else {
                 return nil
             }
-            return Moment(token: token, pid: pid)
+            return LeaderRecord(token: token, pid: pid)
         }
     }
 
-    /// A process that stands for election until it is killed.
+    /// Runs a candidate process until it is killed.
     private static func candidate(_ program: BuiltProgram, _ servers: String, _ file: String) async throws {
         let result = try await Subprocess.run(
             .name("env"),
@@ -118,7 +119,7 @@ import ZooKeeperTestKit
                 "2ms",
                 "--report", file,
             ],
-            // Held open for as long as this process lives: its end is the end of the candidate.
+            // Keep standard input open while this process runs, because the candidate exits when it closes.
             input: .inputWriter, output: .sequence, error: .currentStandardError
         ) { execution in
             for try await _ in execution.standardOutput.strings() {}

@@ -12,27 +12,27 @@ import ZooKeeperTestKit
         return try client.election("/election", options: options)
     }
 
-    @Test func leadersAreToldWithTheirData() async throws {
+    @Test func leaderChangesAreReportedWithData() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
                 try await ZooKeeperClient.connect(configuration), try await ZooKeeperClient.connect(configuration)
             )
             let (ann, ben) = (try candidate("ann", mine), try candidate("ben", theirs))
-            // From before the path exists.
+            // Start observing before the path exists.
             var leaders = try theirs.election("/election").leaders.makeAsyncIterator()
             #expect(try await leaders.next() == .some(nil))
             #expect(try await ann.leader() == nil)
             let first = try await ann.campaign()
-            let told = try #require(try await leaders.next() ?? nil)
-            #expect(told.label == "ann")
-            #expect(told.data == Array("ann:8080".utf8))
-            #expect(told.fencingToken == first.fencingToken)
-            #expect(told.session == mine.sessionID)
-            #expect(try await ben.leader() == told)
+            let reported = try #require(try await leaders.next() ?? nil)
+            #expect(reported.label == "ann")
+            #expect(reported.data == Array("ann:8080".utf8))
+            #expect(reported.fencingToken == first.fencingToken)
+            #expect(reported.session == mine.sessionID)
+            #expect(try await ben.leader() == reported)
 
             let second = Task { try await ben.campaign() }
             try await untilChildren(of: try mine.lock("/election"), count: 2)
-            // It may be asked to step down without being another leader.
+            // A revocation request changes the leader's znode, but must not be reported as a new leader.
             try await mine.lock("/election").revoke()
             await first.resign()
             let next = try await second.value
@@ -47,7 +47,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func resigningIsReturning() async throws {
+    @Test func returningFromWithLeadershipResigns() async throws {
         try await SharedServer.withClient { client in
             let (ann, ben) = (try candidate("ann", client), try candidate("ben", client))
             let result = try await ann.withLeadership { lease in
@@ -64,12 +64,12 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func candidatesThatComeAndGoAreNoNewsToOnlookers() async throws {
+    @Test func observersAreNotNotifiedOfWaitingCandidates() async throws {
         try await SharedServer.withClient { client in
             let ann = try candidate("ann", client)
             let lease = try await ann.campaign()
             let seen = Recorder<String?>()
-            let onlooker = Task {
+            let observer = Task {
                 for try await leader in ann.leaders {
                     seen.append(leader?.label)
                     if leader == nil { break }
@@ -84,12 +84,12 @@ import ZooKeeperTestKit
                 #expect(isTimedOut, "\(error as Any)")
             }
             await lease.resign()
-            try await onlooker.value
+            try await observer.value
             #expect(seen.all == ["ann", nil])
         }
     }
 
-    @Test func aServiceStandsAgainAfterALossUntilItIsCancelled() async throws {
+    @Test func runCampaignsAgainAfterLossUntilCancelled() async throws {
         try await SharedServer.withClient { client in
             let ann = try candidate("ann", client)
             let (terms, term) = AsyncStream.makeStream(of: FencingToken.self)
@@ -108,7 +108,7 @@ import ZooKeeperTestKit
                 try await client.lock("/election").break(token: token)
             }
             service.cancel()
-            // Without an error: it was to end.
+            // Cancellation is the normal way to stop `run`, so it does not throw.
             try await service.value
             #expect(tokens.count == 3)
             #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 })
@@ -117,7 +117,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aServiceThatReturnsStandsBehindTheOthers() async throws {
+    @Test func runRejoinsBehindOtherCandidatesWhenBodyReturns() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
                 try await ZooKeeperClient.connect(configuration), try await ZooKeeperClient.connect(configuration)
@@ -128,7 +128,7 @@ import ZooKeeperTestKit
                 return Task {
                     try await election.run { _ in
                         order.append(name)
-                        // Until the other one stands.
+                        // Stay leader until the other candidate is queued.
                         try await untilChildren(of: try client.lock("/election"), count: 2)
                     }
                 }
@@ -143,13 +143,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anErrorOfTheServiceEndsIt() async throws {
+    @Test func runEndsWhenBodyThrows() async throws {
         struct Oops: Error {}
         try await SharedServer.withClient { client in
             let ann = try candidate("ann", client)
             await #expect(throws: Oops.self) { try await ann.run { _ in throw Oops() } }
             try await expectNobodyLeft(at: ann.path, client)
-            // A cancellation that nobody asked for is one, too.
+            // A `CancellationError` counts as an ordinary error if the task was not cancelled.
             await #expect(throws: CancellationError.self) { try await ann.run { _ in throw CancellationError() } }
             await client.close()
             let error = await #expect(throws: LockError.self) { try await ann.run { _ in } }
@@ -157,11 +157,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aServiceThatWaitsIsCancelledToo() async throws {
+    @Test func runCanBeCancelledWhileWaiting() async throws {
         try await SharedServer.withClient { client in
             let (ann, ben) = (try candidate("ann", client), try candidate("ben", client))
             let lease = try await ann.campaign()
-            let service = Task { try await ben.run { _ in Issue.record("led") } }
+            let service = Task {
+                try await ben.run { _ in Issue.record("the waiting candidate should not have become leader") }
+            }
             try await untilChildren(of: try client.lock("/election"), count: 2)
             service.cancel()
             try await service.value
@@ -170,7 +172,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func tooMuchDataIsRefused() async throws {
+    @Test func oversizedDataIsRejected() async throws {
         try await SharedServer.withClient { client in
             var options = LeaderElection.Options()
             options.data = Array(repeating: 7, count: 65536)

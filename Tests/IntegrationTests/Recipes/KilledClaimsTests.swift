@@ -8,8 +8,8 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Batches that are handed out to processes of which some are killed by `kill -9`, and one is stopped for longer than its session lives.
-/// `CLAIM_ITEMS`, `CLAIM_BATCH` and `CLAIM_WORKERS` (from 6 on) make it another run.
+/// Distributes batches to worker processes, kills some of them with `kill -9`, and stops one for longer than its
+/// session timeout. Set `CLAIM_ITEMS`, `CLAIM_BATCH` and `CLAIM_WORKERS` (at least 6) to vary the run.
 @Suite(.alone, .serialized) struct KilledClaimsTests {
     private static let items = number("CLAIM_ITEMS") ?? 2000
     private static let batch = number("CLAIM_BATCH") ?? 50
@@ -20,18 +20,18 @@ import ZooKeeperTestKit
         getenv(name).flatMap { Int(String(cString: $0)) }
     }
 
-    private enum Fate: Equatable {
-        case lives, isSlow, isKilled, isStopped
+    private enum Scenario: Equatable {
+        case isHealthy, isSlow, isKilled, isStopped
 
         var pace: Int { self == .isSlow ? 20 : 5 }
     }
 
-    /// One line of the store that the workers write to; see `TokenStore` there.
+    /// One line of the store that the workers write to. See `TokenStore` in the test worker.
     private struct Line {
         var token: Int64
         var count: Int
         var worker: Int
-        var refused: Int
+        var rejected: Int
     }
 
     private static func lines(_ file: String) throws -> [Line] {
@@ -39,7 +39,7 @@ import ZooKeeperTestKit
             let numbers = $0.split(separator: " ").compactMap { Int64($0) }
             guard numbers.count == 4 else { return nil }
             return Line(
-                token: numbers[0], count: Int(numbers[1]), worker: Int(numbers[2]), refused: Int(numbers[3]))
+                token: numbers[0], count: Int(numbers[1]), worker: Int(numbers[2]), rejected: Int(numbers[3]))
         }
     }
 
@@ -56,96 +56,99 @@ import ZooKeeperTestKit
         while !(try condition()) { try await Task.sleep(for: .milliseconds(40)) }
     }
 
-    /// One worker, until all items are finished or its fate is met. Returns what it has said.
+    /// Runs one worker until all items are finished or the worker is killed. Returns its exit status and output.
     private static func work(
-        _ number: Int, _ fate: Fate, _ servers: String, _ file: String
+        _ number: Int, _ scenario: Scenario, _ servers: String, _ file: String
     ) async throws -> (status: TerminationStatus, text: String) {
         let program = try BuiltProgram("test-worker")
-        // In the middle of a batch.
-        let rows = fate == .isKilled || fate == .isStopped ? batch / 2 + number : 0
+        // Kill or stop the worker in the middle of a batch.
+        let rows = scenario == .isKilled || scenario == .isStopped ? batch / 2 + number : 0
         let arguments = [
             program.path, "claim", servers, file, "\(timeout.milliseconds)", "\(number)", "\(workers)", "\(items)",
-            "\(batch)", "\(fate.pace)", "\(rows)",
+            "\(batch)", "\(scenario.pace)", "\(rows)",
         ]
         let result = try await Subprocess.run(
             .name("env"), arguments: Arguments(arguments), input: .none, output: .string(limit: 1_000_000),
             error: .currentStandardError
         ) { execution in
-            guard fate == .isKilled || fate == .isStopped else { return }
+            guard scenario == .isKilled || scenario == .isStopped else { return }
             let pid = execution.processIdentifier.value
             try await until { try finished(file, by: number) >= rows || allAreFinished(file) }
             guard try finished(file, by: number) >= rows else {
-                Issue.record("worker \(number) had next to nothing to do")
+                Issue.record("worker \(number) finished too few items to be interrupted")
                 return
             }
-            kill(pid, fate == .isKilled ? SIGKILL : SIGSTOP)
-            guard fate == .isStopped else { return }
-            // Until others have finished what it had, and everything else.
+            kill(pid, scenario == .isKilled ? SIGKILL : SIGSTOP)
+            guard scenario == .isStopped else { return }
+            // Keep the worker stopped until the others have finished all items, including the ones it had claimed.
             try await until { try allAreFinished(file) }
             kill(pid, SIGCONT)
         }
         return (result.terminationStatus, result.standardOutput)
     }
 
-    @Test(.enabled(if: !Sanitizer.isOn, "with a sanitizer six processes hand over too slowly"))
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes handovers between six processes too slow"))
     func eachItemIsFinishedOnce() async throws {
-        try #require(Self.items >= 2 * Self.batch * Self.workers, "everybody is to have more than one batch")
+        try #require(Self.items >= 2 * Self.batch * Self.workers, "there must be at least two batches per worker")
         let file = "/tmp/claims-\(getpid())-\(ThisProcess.bootTime)"
         defer { unlink(file) }
         try Data().write(to: URL(filePath: file))
-        // Empty lines of the right length, which nobody has to make first.
+        // Fill the file with blank records of the right length, so that the workers do not have to create them.
         let empty = "0 0 -1 0".utf8 + [UInt8](repeating: UInt8(ascii: " "), count: 55) + [UInt8(ascii: "\n")]
         try Data((0..<Self.items).flatMap { _ in empty }).write(to: URL(filePath: file))
-        let fates: [Fate] = (0..<Self.workers).map { number in
+        let scenarios: [Scenario] = (0..<Self.workers).map { number in
             switch number {
             case 1: .isSlow
             case 2, 3: .isKilled
             case 4: .isStopped
-            default: .lives
+            default: .isHealthy
             }
         }
         try await TestServer.with { server in
             let servers = server.connectString
-            var told = ""
+            var output = ""
             let start = ContinuousClock.now
             try await withThrowingTaskGroup { group in
-                for (number, fate) in fates.enumerated() {
+                for (number, scenario) in scenarios.enumerated() {
                     group.addTask {
-                        let (status, text) = try await Self.work(number, fate, servers, file)
-                        #expect(status == (fate == .isKilled ? .signaled(SIGKILL) : .exited(0)), "worker \(number)")
+                        let (status, text) = try await Self.work(number, scenario, servers, file)
+                        #expect(status == (scenario == .isKilled ? .signaled(SIGKILL) : .exited(0)), "worker \(number)")
                         return text
                     }
                 }
-                for try await text in group { told += text }
+                for try await text in group { output += text }
             }
             let lines = try Self.lines(file)
             let rows = (0..<Self.workers).map { number in lines.count { $0.worker == number } }
-            for (number, fate) in fates.enumerated() { print("worker \(number) (\(fate)): \(rows[number]) rows") }
-            let again = told.split(separator: "\n").count { $0.contains(" attempt ") }
+            for (number, scenario) in scenarios.enumerated() {
+                print("worker \(number) (\(scenario)): \(rows[number]) rows")
+            }
+            let again = output.split(separator: "\n").count { $0.contains(" attempt ") }
             print(
                 "\(Self.items) rows in batches of \(Self.batch), \(ContinuousClock.now - start):",
-                "\(again) finished by whom was told of an owner that ended uncleanly,",
-                "\(lines.reduce(0) { $0 + $1.refused }) writes with an old token refused")
+                "\(again) finished after a previous owner left them unfinished,",
+                "\(lines.reduce(0) { $0 + $1.rejected }) writes with a stale token rejected")
             #expect(lines.count == Self.items)
             #expect(lines.allSatisfy { $0.count == 1 })
             #expect(rows.reduce(0, +) == Self.items)
-            // Two were killed and one was stopped in the middle of a batch: somebody was told of each.
+            // Two workers were killed and one was stopped mid-batch. Each must be reported as a previous owner.
             #expect(again >= 3)
-            for victim in 2...4 { #expect(told.contains("after worker-\(victim)\n"), "worker \(victim)") }
+            for victim in 2...4 { #expect(output.contains("after worker-\(victim)\n"), "worker \(victim)") }
             #expect(rows[1] < rows[0] && rows[1] < rows[5])
             try await Self.checkNothingIsLeft(servers)
         }
     }
 
-    /// Only what was finished by then and not released may have a record: one item of which each victim was in the middle, and those of its
-    /// batch that others had finished after it had asked what there is to do.
+    /// Checks that the only remaining records are for items that were finished but never released. For each interrupted
+    /// worker, these are the item it was working on and any items in its batch that others finished after it had read
+    /// the list of pending work.
     private static func checkNothingIsLeft(_ servers: String) async throws {
         try await ZooKeeperClient.with(.quiet(servers)) { client in
             let jobs = try client.batchClaim("/jobs/rows")
             let left = try await jobs.entries()
             #expect(left.allSatisfy { !$0.isHeld })
             #expect(left.count <= 3 * batch)
-            print("\(left.count) records of items that are finished, to be forgotten")
+            print("\(left.count) leftover records of finished items to remove")
             for entry in left { #expect(try await jobs.forget(entry.id)) }
             try await expectNobodyLeft(at: NodePath("/jobs/rows/attempts"), client)
             try await expectNobodyLeft(at: NodePath("/jobs/rows/claims"), client)

@@ -8,7 +8,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Permits of processes that are killed by `kill -9` in the middle of it all. `CROWD_SECONDS` makes it go on for longer.
+/// Tests a semaphore whose contending processes are killed with `kill -9`. Set `CROWD_SECONDS` to run for longer.
 @Suite(.weighty, .serialized) struct KilledPermitsTests {
     private static let permits = 7
     private static let timeout = Duration.seconds(2)
@@ -17,7 +17,7 @@ import ZooKeeperTestKit
 
     private static var seconds: Int { getenv("CROWD_SECONDS").flatMap { Int(String(cString: $0)) } ?? 15 }
 
-    /// One process with its contenders, until it ends or is killed; the kill is written down ahead of it.
+    /// Runs one process of contenders until it exits or is killed. A kill is logged before the signal is sent.
     private static func work(
         _ servers: String, _ file: String, until end: Int64, killedAfter delay: Duration? = nil
     ) async throws -> TerminationStatus {
@@ -45,9 +45,9 @@ import ZooKeeperTestKit
     private static func now() -> Int64 { ThisProcess.bootTime / 1_000_000 }
 
     @Test(
-        .enabled(if: !Sanitizer.isOn, "with a sanitizer twenty processes hand over too slowly"),
+        .enabled(if: !Sanitizer.isOn, "a sanitizer makes handovers between twenty processes too slow"),
         .allowsForLateness(of: .milliseconds(50)))
-    func neverMoreAndNeverFewer() async throws {
+    func permitCountSurvivesKilledHolders() async throws {
         let file = "/tmp/permits-\(getpid())-\(Self.now())"
         defer { unlink(file) }
         try await TestServer.with { server in
@@ -58,7 +58,7 @@ import ZooKeeperTestKit
             try await withThrowingTaskGroup { group in
                 for number in 0..<Self.processes {
                     group.addTask {
-                        // Every fifth one is killed again and again, the others live.
+                        // Every fifth process is repeatedly killed and restarted. The others run to the end.
                         while number % 5 == 0, Self.now() < end - 5000 {
                             let delay = Duration.milliseconds(Int.random(in: 6000...18_000))
                             let killed = try await Self.work(servers, file, until: end + 60_000, killedAfter: delay)
@@ -71,26 +71,27 @@ import ZooKeeperTestKit
                 try await group.waitForAll()
             }
             let text = String(decoding: try Data(contentsOf: URL(filePath: file)), as: UTF8.self)
-            let verdict = try PermitHistory(text).judged(
+            let summary = try PermitHistory(text).analyze(
                 permits: Self.permits, from: start + 4000, to: end,
-                // T, a tick, and what the hand-over takes on a busy machine.
-                patience: Int64(Self.timeout / .milliseconds(1)) + 500 + 500)
+                // The session timeout, plus one tick, plus the handover time on a busy machine.
+                gracePeriod: Int64(Self.timeout / .milliseconds(1)) + 500 + 500)
             print(
-                "\(Self.processes * Self.contenders) contenders in \(Self.processes) processes, \(kills.all.count) times one killed:",
-                "\(verdict.grants) grants, at most \(verdict.most) of \(Self.permits) permits at a time;",
-                "longer than T after a kill, for \(verdict.judged) ms: \(verdict.longestGap) ms at most with one unused, \(verdict.gaps) ms in all"
+                "\(Self.processes * Self.contenders) contenders in \(Self.processes) processes, \(kills.all.count) kills:",
+                "\(summary.grants) grants, at most \(summary.most) of \(Self.permits) permits at a time;",
+                "in \(summary.checkedTime) ms outside grace periods, a permit was unused for \(summary.gaps) ms (longest gap: \(summary.longestGap) ms)"
             )
-            #expect(verdict.most <= Self.permits)
-            #expect(verdict.most == Self.permits)
-            #expect(verdict.judged > 1000)
-            // A machine that hands over this slowly, for want of processors, has a permit on its way to somebody all the time.
-            // However slow the machine is, permits go from hand to hand.
-            #expect(verdict.grants > 2 * Self.seconds)
-            let isQuickEnough = verdict.grants >= 12 * Self.seconds
+            #expect(summary.most <= Self.permits)
+            #expect(summary.most == Self.permits)
+            #expect(summary.checkedTime > 1000)
+            // Permits must keep changing hands however slow the machine is. The gap check applies only to fast
+            // machines, because on one that is short of CPU time, some permit is always being handed over.
+            #expect(summary.grants > 2 * Self.seconds)
+            let isQuickEnough = summary.grants >= 12 * Self.seconds
             if !isQuickEnough { print("too few grants to tell an unused permit from one that is being handed over") }
-            #expect(!isQuickEnough || verdict.longestGap < 1500)
+            #expect(!isQuickEnough || summary.longestGap < 1500)
             try await ZooKeeperClient.with(.quiet(servers)) { client in
-                // One that was killed at the very end leaves when its session does: within T, a tick, and what a busy machine takes.
+                // A process killed at the very end leaves the queue when its session expires. That takes at most the
+                // session timeout plus one tick, plus a margin for a busy machine.
                 let killed = ContinuousClock.now
                 for try await queue in client.queueChanges(of: try NodePath("/permits")) where queue.entries.isEmpty {
                     break
@@ -101,14 +102,15 @@ import ZooKeeperTestKit
     }
 }
 
-/// What happened, by the witness of all processes.
+/// The grants, releases and kills that all processes logged to the shared file.
 struct PermitHistory {
-    struct Verdict {
+    struct Summary {
         var grants = 0
         var most = 0
-        /// The milliseconds in which no process had been killed so recently that the servers need not know.
-        var judged: Int64 = 0
-        /// Of these: in which somebody waited, and a permit was nobody's; at a stretch, and in all.
+        /// The total milliseconds outside the grace periods, during which the server may not yet have noticed a kill.
+        var checkedTime: Int64 = 0
+        /// The longest stretch of the checked time in which a permit was unused while contenders waited. `gaps` is the
+        /// total of all such stretches.
         var longestGap: Int64 = 0
         var gaps: Int64 = 0
     }
@@ -140,37 +142,37 @@ struct PermitHistory {
         }
     }
 
-    /// - Parameter patience: how long after a kill the process may still have permits, by the znodes that it has left in the
-    ///   queue.
-    func judged(permits: Int, from start: Int64, to end: Int64, patience: Int64) -> Verdict {
-        var verdict = Verdict()
+    /// - Parameter gracePeriod: How many milliseconds a killed process may keep its permits through the znodes it left
+    ///   in the queue.
+    func analyze(permits: Int, from start: Int64, to end: Int64, gracePeriod: Int64) -> Summary {
+        var summary = Summary()
         var holders: Set<Holder> = []
-        var excusedUntil = start
+        var graceEnd = start
         var last = start
         var gap: Int64 = 0
         for (time, event) in events.sorted(by: { $0.time < $1.time }) where time < end {
-            // What was the case from the last event to this one.
-            let length = time - max(last, excusedUntil)
+            // Account for the interval between the previous event and this one.
+            let length = time - max(last, graceEnd)
             if length > 0 {
-                verdict.judged += length
+                summary.checkedTime += length
                 gap = holders.count < permits ? gap + length : 0
-                if holders.count < permits { verdict.gaps += length }
-                verdict.longestGap = max(verdict.longestGap, gap)
+                if holders.count < permits { summary.gaps += length }
+                summary.longestGap = max(summary.longestGap, gap)
             }
             last = time
             switch event {
             case .begin(let holder):
-                verdict.grants += 1
+                summary.grants += 1
                 holders.insert(holder)
             case .end(let holder): holders.remove(holder)
             case .kill(let process):
                 holders = holders.filter { $0.process != process }
-                excusedUntil = max(excusedUntil, time + patience)
+                graceEnd = max(graceEnd, time + gracePeriod)
                 gap = 0
             }
             if holders.count >= permits { gap = 0 }
-            verdict.most = max(verdict.most, holders.count)
+            summary.most = max(summary.most, holders.count)
         }
-        return verdict
+        return summary
     }
 }

@@ -7,24 +7,25 @@ import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Many who take several locks at once, in random orders, under load and in bad times.
+/// Tests many clients that acquire multi-locks in random path orders, under load and during faults.
 ///
-/// `MULTI_LOCK_PATHS`, `MULTI_LOCK_CLIENTS`, `MULTI_LOCK_ROUNDS` and `MULTI_LOCK_SEED` in the environment choose other numbers.
+/// The environment variables `MULTI_LOCK_PATHS`, `MULTI_LOCK_CLIENTS`, `MULTI_LOCK_ROUNDS` and `MULTI_LOCK_SEED`
+/// override the defaults.
 @Suite(.alone, .serialized) struct MultiLockLoadTests {
-    private static func number(_ name: String, _ usual: Int) -> Int {
-        ProcessInfo.processInfo.environment["MULTI_LOCK_\(name)"].flatMap { Int($0) } ?? usual
+    private static func number(_ name: String, _ defaultValue: Int) -> Int {
+        ProcessInfo.processInfo.environment["MULTI_LOCK_\(name)"].flatMap { Int($0) } ?? defaultValue
     }
 
     private static func paths(_ count: Int) -> [String] { (0..<count).map { "/multi/\($0)" } }
 
-    /// Who is inside, by path, and the last token of each.
+    /// Tracks which paths are held and the last token seen on each, and records any violation.
     private final class Ledger: Sendable {
         private struct Entry {
             var inside: Set<NodePath> = []
             var tokens: [NodePath: FencingToken] = [:]
             var groups = 0
             var singles = 0
-            var clashes: [String] = []
+            var violations: [String] = []
         }
 
         private let entry = Locked(Entry())
@@ -32,9 +33,9 @@ import ZooKeeperTestKit
         func enter(_ paths: [NodePath], _ token: FencingToken) {
             entry.withLock { entry in
                 for path in paths {
-                    if !entry.inside.insert(path).inserted { entry.clashes.append("two at \(path)") }
+                    if !entry.inside.insert(path).inserted { entry.violations.append("two holders at \(path)") }
                     if let last = entry.tokens[path], last >= token {
-                        entry.clashes.append("\(token) after \(last) at \(path)")
+                        entry.violations.append("\(token) after \(last) at \(path)")
                     }
                     entry.tokens[path] = token
                 }
@@ -44,7 +45,7 @@ import ZooKeeperTestKit
 
         func leave(_ paths: [NodePath]) { entry.withLock { $0.inside.subtract(paths) } }
 
-        var clashes: [String] { entry.withLock { $0.clashes } }
+        var violations: [String] { entry.withLock { $0.violations } }
         var groups: Int { entry.withLock { $0.groups } }
         var singles: Int { entry.withLock { $0.singles } }
     }
@@ -57,9 +58,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Sixteen clients, eight paths, a thousand rounds: most of all paths in a random order, some of a few; and each client comes for a single
-    /// lock now and then. If there were a deadlock, whoever is in it would time out.
-    @Test func randomOrdersDoNotLockEachOtherOut() async throws {
+    /// By default, 16 clients run 1,000 rounds on eight paths. Most rounds lock all paths in a random order and the
+    /// rest lock a subset. Each client also takes a single lock occasionally. A deadlock would show up as a timeout.
+    @Test func randomPathOrdersDoNotDeadlock() async throws {
         let (count, clients) = (Self.number("PATHS", 8), Self.number("CLIENTS", 16))
         let rounds = Self.number("ROUNDS", 1000)
         let seed = UInt64(Self.number("SEED", 1))
@@ -96,18 +97,19 @@ import ZooKeeperTestKit
                 }
                 try await group.waitForAll()
             }
-            #expect(ledger.clashes == [])
+            #expect(ledger.violations == [])
             #expect(ledger.groups == rounds || count == 1)
             let length = ContinuousClock.now - start
             print(
-                "\(clients) clients, \(count) paths, seed \(seed): \(ledger.groups) leases of several locks,",
-                "\(ledger.singles) of one, in \(length.milliseconds) ms; clashes: \(ledger.clashes.count)")
+                "\(clients) clients, \(count) paths, seed \(seed): \(ledger.groups) multi-lock leases,",
+                "\(ledger.singles) single-lock leases in \(length.milliseconds) ms; violations: \(ledger.violations.count)"
+            )
             try await ZooKeeperClient.with(configuration) { try await expectEmpty(paths, $0) }
         }
     }
 
-    /// Over a connection whose round trip takes 50 ms, the number of round trips decides, and not how busy the machine is.
-    @Test func itCostsLittleMoreThanOneLock() async throws {
+    /// With a 50 ms round trip, the result depends on the number of round trips rather than on the machine's load.
+    @Test func multiLockIsOnlySlightlySlowerThanSingleLock() async throws {
         let count = Self.number("PATHS", 8)
         try await TestServer.with { server in
             try await FaultProxy.with(to: server) { proxy in
@@ -120,7 +122,7 @@ import ZooKeeperTestKit
                         try await body()
                         return ContinuousClock.now - start
                     }
-                    // The first ones make the parents, and warm up.
+                    // Warm up and create the parent znodes.
                     for _ in 0..<20 {
                         try await locks.withLocks { _ in }
                         try await single.withLock { _ in }
@@ -131,12 +133,12 @@ import ZooKeeperTestKit
                         times.one.append(try await time { try await single.withLock { _ in } })
                         times.trip.append(try await time { _ = try await client.exists(single.path) })
                     }
-                    // Whatever else the machine does makes them longer.
+                    // Use the 10th percentile, because other load on the machine can only increase the times.
                     func fast(_ times: [Duration]) -> Duration { times.sorted()[times.count / 10] }
                     let (several, one, trip) = (fast(times.several), fast(times.one), fast(times.trip))
                     let bound = one * 1.5 + trip / 2
                     print(
-                        "p10 of acquire and release: \(count) locks at once \(several), one lock \(one); one round trip \(trip);",
+                        "p10 of acquire and release: \(count) locks together \(several), one lock \(one); one round trip \(trip);",
                         "\(count) locks / (1.5 × one lock + half a round trip) = \(several / bound)")
                     if count <= 8, !Sanitizer.isOn { #expect(several < bound) }
                 }
@@ -145,7 +147,7 @@ import ZooKeeperTestKit
     }
 
     @Test(.allowsForLateness(of: .milliseconds(50)))
-    func theNextOneGetsAllWhenTheHoldersSessionEnds() async throws {
+    func waiterAcquiresAllLocksWhenHolderSessionExpires() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             let holder = try await ZooKeeperClient.connect(configuration)
@@ -171,8 +173,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// All places are gone with the session, and are taken again together.
-    @Test func aWaitLivesThroughTheEndOfItsSession() async throws {
+    /// The waiter loses its znode in every queue when its session expires, and rejoins all queues atomically.
+    @Test func waiterRejoinsAllQueuesAfterSessionExpiry() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
             let holder = try await ZooKeeperClient.connect(configuration)
@@ -200,7 +202,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func randomCancellationsAndTimeoutsLeaveNothing() async throws {
+    @Test func randomCancellationsAndTimeoutsLeaveNoNodes() async throws {
         try await SharedServer.withRoot { configuration in
             let ledger = Ledger()
             let paths = Self.paths(4)
@@ -213,12 +215,12 @@ import ZooKeeperTestKit
                         for round in 0..<40 {
                             let some = paths.shuffled(using: &random).prefix(2 + Int(random.next() % 3))
                             let locks = try client.multiLock(Array(some))
-                            let patience = Duration.microseconds(Int64(random.next() % 12_000))
+                            let waitLimit = Duration.microseconds(Int64(random.next() % 12_000))
                             let attempt = Task { () async throws(LockError) -> Lease in
-                                try await locks.acquire(timeout: round.isMultiple(of: 2) ? patience : nil)
+                                try await locks.acquire(timeout: round.isMultiple(of: 2) ? waitLimit : nil)
                             }
                             if !round.isMultiple(of: 2) {
-                                try await Task.sleep(for: patience)
+                                try await Task.sleep(for: waitLimit)
                                 attempt.cancel()
                             }
                             switch await attempt.result {
@@ -241,12 +243,12 @@ import ZooKeeperTestKit
             let counts = Dictionary(grouping: outcomes.all) { $0 }.mapValues(\.count)
             print("random cancellations of several locks: \(counts)")
             #expect(Set(counts.keys).isSubset(of: ["granted", "timed out", "cancelled"]), "\(counts)")
-            #expect(ledger.clashes == [])
+            #expect(ledger.violations == [])
             try await ZooKeeperClient.with(configuration) { try await expectEmpty(paths, $0) }
         }
     }
 
-    @Test func aServerThatRestartsInTheMiddleLeavesNothing() async throws {
+    @Test func serverRestartsUnderLoadLeaveNoNodes() async throws {
         try await TestServer.with { server in
             let ledger = Ledger()
             let paths = Self.paths(4)
@@ -277,13 +279,13 @@ import ZooKeeperTestKit
                 }
                 try await group.waitForAll()
             }
-            #expect(ledger.clashes == [])
+            #expect(ledger.violations == [])
             try await ZooKeeperClient.with(.brief(server.connectString)) { try await expectEmpty(paths, $0) }
         }
     }
 
-    /// Those of one session hand over without waiting for the servers; none is overtaken, and none forgotten.
-    @Test func turnsWithinOneSession() async throws {
+    /// Contenders in one session hand over without waiting for the server. None may be overtaken or left waiting.
+    @Test func handoversWithinSessionServeAllWaitersInOrder() async throws {
         try await SharedServer.withClient { client in
             let ledger = Ledger()
             let paths = Self.paths(3)
@@ -304,7 +306,7 @@ import ZooKeeperTestKit
                 }
                 try await group.waitForAll()
             }
-            #expect(ledger.clashes == [] && ledger.groups + ledger.singles == 120)
+            #expect(ledger.violations == [] && ledger.groups + ledger.singles == 120)
             try await expectEmpty(paths, client)
         }
     }

@@ -4,20 +4,20 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Several locks at once, on real servers.
+/// Tests multi-locks against real servers.
 @Suite(.weighty) struct MultiLockTests {
     private static let names = ["/a", "/b", "/c"]
 
-    /// That nothing is left below any of the paths.
+    /// Expects that none of the paths has any children.
     private func expectEmpty(
         _ paths: [NodePath], _ client: ZooKeeperClient, sourceLocation: SourceLocation = #_sourceLocation
     ) async throws {
         for path in paths { try await expectNobodyLeft(at: path, client, sourceLocation: sourceLocation) }
     }
 
-    @Test func allAreHeldUnderOneTokenAndAllAreGivenBack() async throws {
+    @Test func allLocksShareOneTokenAndAreReleasedTogether() async throws {
         try await SharedServer.withClient { client in
-            // No parent is there; two are named twice.
+            // None of the parent znodes exists yet, and two paths are listed twice.
             let locks = try client.multiLock(["/deep/a", "/b", "/deep/a", "/deeper/still/c", "/b"])
             #expect(locks.paths.map(\.string) == ["/deep/a", "/b", "/deeper/still/c"])
             for _ in 0..<2 {
@@ -36,20 +36,20 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneThatIsTakenKeepsAllFromBeingGranted() async throws {
+    @Test func oneHeldLockBlocksWholeMultiLock() async throws {
         try await SharedServer.withClient { client in
             let locks = try client.multiLock(Self.names)
             let single = try await client.lock("/b").acquire()
             #expect(try await locks.tryAcquire() == nil)
             do {
-                // Long enough to have entered the queues, and to know who is ahead.
+                // The timeout is long enough to join the queues and identify the holder.
                 _ = try await locks.acquire(timeout: .seconds(3))
-                Issue.record("one of them was taken")
+                Issue.record("granted although one of the locks was held")
             } catch LockError.timedOut(let path, let ahead, let holder) {
                 #expect(path.string == "/b" && ahead == 1 && holder?.node == single.node)
             }
             try await expectEmpty([locks.paths[0], locks.paths[2]], client)
-            // Single ones queue with it: behind it in one queue, while it waits in another.
+            // Single locks share its queues: one waits behind it on /a while the multi-lock itself waits on /b.
             let waiting = Task { try await locks.acquire() }
             try await untilChildren(of: locks.paths[0], client, count: 1)
             let behind = Task { try await client.lock("/a").acquire() }
@@ -65,7 +65,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTransactionIsGuardedByAll() async throws {
+    @Test func guardedTransactionChecksEveryLock() async throws {
         try await SharedServer.withClient { client in
             let stock = try NodePath("/stock")
             try await client.create(stock)
@@ -75,7 +75,7 @@ import ZooKeeperTestKit
             sale.set(stock, data: [1])
             try await client.commit(lease.guard(sale))
             #expect(lease.guard(sale).count == 4)
-            // Another client takes the last one away, and nobody has been told yet.
+            // Delete the last lock's znode as another client might. The holder may not have been notified yet.
             let node = try #require(try await client.queue(of: locks.paths[2]).entries.first?.node)
             async let deletion: Void = client.delete(node)
             try await deletion
@@ -87,7 +87,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: 0..<3) func whoeverLosesOneLosesAll(index: Int) async throws {
+    @Test(arguments: 0..<3) func losingOneLockEndsWholeLease(index: Int) async throws {
         try await SharedServer.withClient { client in
             let locks = try client.multiLock(Self.names)
             await #expect(throws: LockError.self) {
@@ -105,8 +105,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The places in the other queues are given up, too, and all are taken again together: by one transaction, so by one number.
-    @Test(arguments: 0..<3) func whoeverLosesAPlaceTakesAllAnew(index: Int) async throws {
+    /// The waiter also leaves the other queues, then rejoins all of them in one transaction and so gets a single token.
+    @Test(arguments: 0..<3) func waiterRejoinsAllQueuesWhenOneNodeIsDeleted(index: Int) async throws {
         try await SharedServer.withClient { client in
             let locks = try client.multiLock(Self.names)
             let holder = try await client.lock("/b").acquire()
@@ -131,8 +131,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// All or none: where one may not be entered, none is.
-    @Test func whoMayNotEnterOneIsToldWhichAndEntersNone() async throws {
+    /// Joining is atomic: if access to one queue is denied, the contender joins none.
+    @Test func deniedPathIsReportedAndNoQueueIsJoined() async throws {
         try await SharedServer.withRoot { configuration in
             func client(_ user: String) async throws -> ZooKeeperClient {
                 var configuration = configuration
@@ -147,10 +147,10 @@ import ZooKeeperTestKit
             let theirs = try eve.multiLock(["/open", "/deep/private", "/other"])
             do {
                 _ = try await theirs.acquire()
-                Issue.record("was allowed")
+                Issue.record("the acquisition should have been denied")
             } catch {
                 #expect((error as? LockError)?.session?.code == .notAuthorized, "\(error)")
-                #expect("\(error)".contains("the right 'create' is missing on /deep/private"), "\(error)")
+                #expect("\(error)".contains("the permission 'create' is missing on /deep/private"), "\(error)")
             }
             try await expectEmpty([theirs.paths[0], theirs.paths[2]], eve)
             try await expectEmpty(ours.paths, ann)
@@ -159,31 +159,31 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsRefusedAtOnce() async throws {
+    @Test func invalidArgumentsAreRejected() async throws {
         try await SharedServer.withClient { client in
             var options = MultiLock.Options()
-            func expectRefusal(_ code: ZooKeeperError.Code, _ paths: [String]) {
+            func expectRejection(_ code: ZooKeeperError.Code, _ paths: [String]) {
                 do {
                     _ = try client.multiLock(paths, options: options)
-                    Issue.record("\(paths.prefix(3)) should have been refused")
+                    Issue.record("\(paths.prefix(3)) should have been rejected")
                 } catch {
                     #expect(error.code == code, "\(error)")
                 }
             }
-            expectRefusal(.invalidArgument, [])
-            expectRefusal(.invalidArgument, ["/a", "/"])
-            expectRefusal(.invalidPath, ["/a", "b"])
-            expectRefusal(.invalidArgument, (0...MultiLock.maximumPaths).map { "/\($0)" })
+            expectRejection(.invalidArgument, [])
+            expectRejection(.invalidArgument, ["/a", "/"])
+            expectRejection(.invalidPath, ["/a", "b"])
+            expectRejection(.invalidArgument, (0...MultiLock.maximumPaths).map { "/\($0)" })
             let long = String(repeating: "x", count: 3900)
-            expectRefusal(.dataTooLarge, (0..<260).map { "/\(long)\($0)" })
+            expectRejection(.dataTooLarge, (0..<260).map { "/\(long)\($0)" })
             options.payload = Array(repeating: 7, count: 60_000)
-            expectRefusal(.dataTooLarge, (0..<20).map { "/\($0)" })
+            expectRejection(.dataTooLarge, (0..<20).map { "/\($0)" })
             options = .init()
             options.isReentrant = true
-            expectRefusal(.invalidArgument, ["/a", "/b"])
+            expectRejection(.invalidArgument, ["/a", "/b"])
             options = .init()
             options.fairness = .perProcess(maxConsecutive: 10)
-            expectRefusal(.invalidArgument, ["/a", "/b"])
+            expectRejection(.invalidArgument, ["/a", "/b"])
             let locks = try client.multiLock(["/a"])
             await #expect(throws: LockError.self) { try await locks.acquire(timeout: .seconds(-1)) }
             try await locks.withLocks { lease in
@@ -193,7 +193,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [1, 2, 40, 300]) func ofAnyNumber(count: Int) async throws {
+    @Test(arguments: [1, 2, 40, 300]) func multiLockWorksWithFewOrManyPaths(count: Int) async throws {
         try await SharedServer.withClient { client in
             let locks = try client.multiLock((0..<count).map { "/many/\($0)" })
             for _ in 0..<2 {

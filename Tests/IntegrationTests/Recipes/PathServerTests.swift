@@ -4,7 +4,8 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What paths are made with, and how they change, as real servers have it.
+/// Tests against real servers how paths are created, including their ACLs, and how their permit and stripe counts
+/// change.
 @Suite(.weighty) struct PathServerTests {
     @Test(arguments: ["se:cret ü", String(repeating: "long ", count: 30)])
     func theServerComputesTheSameDigest(password: String) async throws {
@@ -28,7 +29,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aRootIsCreatedSoThatItStays() async throws {
+    @Test func chrootIsCreatedAsPersistentNode() async throws {
         try await SharedServer.withRoot { configuration in
             var inside = configuration
             inside.servers += "/shop/eu"
@@ -46,7 +47,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func permitsAndStripesAreChangedWhileSomebodyWaits() async throws {
+    @Test func permitAndStripeCountsCanBeChangedWhileInUse() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let zklock = try Zklock(configuration)

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct ReadWriteLockTests {
-    /// Waits until so many are in the queue.
+    /// Waits until the queue has exactly `count` entries.
     private func untilQueued(_ count: Int, at path: NodePath, _ client: ZooKeeperClient) async throws {
         for try await queue in client.queueChanges(of: path) where queue.entries.count == count { return }
     }
@@ -19,11 +19,11 @@ import ZooKeeperTestKit
             #expect(try await lock.writeLock.tryAcquire() == nil)
             let writer = Task { try await lock.writeLock.acquire() }
             try await untilQueued(3, at: lock.path, client)
-            // Fair: behind a writer, although two readers hold.
+            // The lock is fair: a new reader queues behind the waiting writer, even though only readers hold the lock.
             #expect(try await lock.readLock.tryAcquire() == nil)
             let third = Task { try await lock.readLock.acquire() }
             try await untilQueued(4, at: lock.path, client)
-            // Out of order.
+            // Release in the opposite order to acquisition.
             await second.release()
             await first.release()
             let held = try await writer.value
@@ -35,7 +35,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// kazoo#649: a reader and the second writer watched each other. Whoever is waited for has a smaller number.
+    /// Guards against kazoo#649, in which a reader and the second writer watched each other. A contender must wait only
+    /// for znodes with lower sequence numbers.
     @Test func aReaderAndASecondWriterDoNotWaitForEachOther() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
@@ -51,8 +52,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A writer that gives up is no grant to the reader behind it: another writer may hold.
-    @Test func aWriterThatGivesUpLetsNobodyIn() async throws {
+    /// When a waiting writer leaves, the reader behind it must not be granted the lock, because another writer may hold
+    /// it.
+    @Test func cancellingWaitingWriterDoesNotAdmitReader() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             let first = try await lock.writeLock.acquire()
@@ -76,7 +78,7 @@ import ZooKeeperTestKit
 
     // MARK: Downgrade
 
-    @Test func aWriterBecomesAReaderAheadOfAllWhoWait() async throws {
+    @Test func downgradeKeepsPositionAheadOfAllWaiters() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             let writer = try await lock.writeLock.acquire()
@@ -108,8 +110,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The next writer watches the node that goes; the reader's that has come stands in its way.
-    @Test func aDowngradeLetsNoWriterIn() async throws {
+    /// The next writer watches the znode that the downgrade deletes, but the replacement reader znode must still block
+    /// it.
+    @Test func downgradeDoesNotAdmitWaitingWriter() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             for _ in 0..<20 {
@@ -118,14 +121,14 @@ import ZooKeeperTestKit
                 let exclusive = Task { try await client.lock("/rw").acquire() }
                 try await untilQueued(3, at: lock.path, client)
                 try await writer.downgrade()
-                // Whoever is woken by it has looked at the queue by then.
+                // After these round trips, any waiter woken by the downgrade has listed the queue.
                 for _ in 0..<3 { _ = try await client.children(lock.path) }
                 let queue = try await client.queue(of: lock.path)
                 #expect(queue.entries.count == 3)
                 #expect(queue.entries.first?.node == writer.node)
                 next.cancel()
                 switch await next.result {
-                case .success: Issue.record("a writer was let in beside a reader")
+                case .success: Issue.record("a writer was granted the lock while a reader held it")
                 case .failure(let error): #expect(error as? LockError == .cancelled(lock.path))
                 }
                 await writer.release()
@@ -134,7 +137,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatCannotBeDowngraded() async throws {
+    @Test func downgradeRequiresHeldWriteLease() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             let reader = try await lock.readLock.acquire()
@@ -154,8 +157,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The answer to the transaction is lost with the connection; the lease is kept, and no node is left at the end.
-    @Test func aDowngradeLivesThroughALostConnection() async throws {
+    /// The connection drops before the response to the downgrade arrives. The lease must survive, and no znode may
+    /// remain after the release.
+    @Test func downgradeSurvivesConnectionLoss() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let lock = try client.readWriteLock("/rw")
@@ -172,7 +176,7 @@ import ZooKeeperTestKit
                         #expect(try await client.children(lock.path) == [String(writer.node.name)])
                         kept += 1
                     } catch {
-                        // On a busy machine the server may come back too late for the lease.
+                        // On a busy machine, the lease may expire before the server is back.
                         guard case LockError.lost? = error as? LockError else { throw error }
                     }
                     await writer.release()
@@ -183,7 +187,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aNodeThatIsDeletedAfterADowngradeIsALoss() async throws {
+    @Test func deletingNodeAfterDowngradeEndsLease() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             let writer = try await lock.writeLock.acquire()
@@ -194,12 +198,12 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Waiting for oneself
+    // MARK: Self-deadlock
 
-    @Test func anUpgradeIsRefused() async throws {
+    @Test func upgradeIsRejectedAsDeadlock() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
-            func refusal(_ body: () async throws -> Void) async -> Bool {
+            func wouldDeadlock(_ body: () async throws -> Void) async -> Bool {
                 do {
                     try await body()
                     return false
@@ -210,28 +214,28 @@ import ZooKeeperTestKit
                 }
             }
             try await lock.readLock.withLock { _ in
-                #expect(await refusal { try await lock.writeLock.withLock { _ in } })
-                #expect(await refusal { _ = try await lock.writeLock.tryAcquire() })
-                #expect(await refusal { _ = try await lock.writeLock.acquire(timeout: .seconds(1)) })
-                // A child task inherits what its parent holds.
-                async let child = refusal { try await lock.writeLock.withLock { _ in } }
+                #expect(await wouldDeadlock { try await lock.writeLock.withLock { _ in } })
+                #expect(await wouldDeadlock { _ = try await lock.writeLock.tryAcquire() })
+                #expect(await wouldDeadlock { _ = try await lock.writeLock.acquire(timeout: .seconds(1)) })
+                // A child task inherits the locks that its parent holds.
+                async let child = wouldDeadlock { try await lock.writeLock.withLock { _ in } }
                 #expect(await child)
-                // Another lock is another matter.
+                // A lock on a different path is unaffected.
                 try await client.readWriteLock("/other").writeLock.withLock { _ in }
             }
             try await lock.writeLock.withLock { lease in
-                #expect(await refusal { try await lock.writeLock.withLock { _ in } })
-                #expect(await refusal { try await lock.readLock.withLock { _ in } })
+                #expect(await wouldDeadlock { try await lock.writeLock.withLock { _ in } })
+                #expect(await wouldDeadlock { try await lock.readLock.withLock { _ in } })
                 try await lease.downgrade()
                 try await lock.readLock.withLock { _ in }
-                #expect(await refusal { try await lock.writeLock.withLock { _ in } })
+                #expect(await wouldDeadlock { try await lock.writeLock.withLock { _ in } })
             }
             try await expectNobodyLeft(at: lock.path, client)
             try await lock.writeLock.withLock { _ in }
         }
     }
 
-    @Test func aReaderInsideAReaderDoesNotWaitForAWriterThatWaitsForIt() async throws {
+    @Test func nestedReaderBehindWaitingWriterThrowsWouldDeadlock() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             try await lock.readLock.withLock { _ in
@@ -246,8 +250,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A task that outlives the body in which it was started may write when that has ended.
-    @Test func aLeaseThatIsOverForbidsNothing() async throws {
+    /// A task that outlives the read-lock body that started it can acquire the write lock once that body has ended.
+    @Test func endedReadLeaseDoesNotPreventWriteLock() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.readWriteLock("/rw")
             let (ended, continuation) = AsyncStream.makeStream(of: Void.self)
@@ -262,9 +266,9 @@ import ZooKeeperTestKit
         }
     }
 
-    // MARK: Others on the same path
+    // MARK: Other libraries on the same path
 
-    /// What Curator, kazoo and go-zookeeper leave in the path, by their names.
+    /// Simulates Curator, kazoo and go-zookeeper contenders by creating znodes with the names that they use.
     @Test func contendersOfOtherLibrariesAreWaitedFor() async throws {
         try await SharedServer.withClient { client in
             let hex = "7f3c0a52111122223333444455556666"
@@ -291,7 +295,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func namesForOtherLibraries() async throws {
+    @Test func nodeNamesMatchOtherLibraries() async throws {
         try await SharedServer.withClient { client in
             var options = DistributedLock.Options()
             var names: [String] = []
@@ -312,7 +316,7 @@ import ZooKeeperTestKit
             ]
             for (name, pattern) in zip(names, patterns) {
                 let match = try name.wholeMatch(of: Regex(pattern))
-                #expect(match != nil, "\(name) is not \(pattern)")
+                #expect(match != nil, "\(name) does not match \(pattern)")
             }
             options.naming = .kazoo
             let writer = try await client.readWriteLock("/lock", options: options).writeLock.acquire()

@@ -3,11 +3,11 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-/// Results that are computed once, with a real server.
+/// Tests `RunOnce` against a real server.
 struct RunOnceServerTests {
-    @Test(.light) func aResultLivesByTheServersClock() async throws {
+    @Test(.light) func resultExpiresByServerClock() async throws {
         try await SharedServer.withClient { client in
-            // Who asks the same path for another time to live decides for itself.
+            // Callers that share a path each apply their own time to live.
             var options = RunOnce.Options()
             options.timeToLive = .seconds(3600)
             let lasting = try client.runOnce("/cache/prices", options: options)
@@ -27,8 +27,8 @@ struct RunOnceServerTests {
         }
     }
 
-    /// Nobody waits longer than the result takes: whoever queues is not served one after the other.
-    @Test(.weighty) func allWhoWaitGetTheResultAtOnce() async throws {
+    /// Waiters receive the result as soon as it is published, instead of acquiring the lock one after another.
+    @Test(.weighty) func allWaitersReceiveResultConcurrently() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let once = try client.runOnce("/cache")

@@ -9,7 +9,7 @@ import ZooKeeperTestKit
         for try await queue in client.queueChanges(of: path) where queue.entries.count == count { return }
     }
 
-    @Test func permitsAreSharedAndNoMoreThanThereAre() async throws {
+    @Test func permitsAreGrantedUpToLimit() async throws {
         try await SharedServer.withClient { client in
             let semaphore = try client.semaphore("/permits", permits: 3)
             let first = try await semaphore.acquire()
@@ -29,14 +29,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// One who wants many is not overtaken by those who want few.
+    /// A request for many permits is not overtaken by later requests for fewer.
     @Test func firstComeFirstServed() async throws {
         try await SharedServer.withClient { client in
             let semaphore = try client.semaphore("/permits", permits: 3)
             let first = try await semaphore.acquire()
             let all = Task { try await semaphore.acquire(permits: 3) }
             try await untilQueued(2, at: semaphore.path, client)
-            // Two are free, and kept for the one who waits.
+            // Two permits are free, but they are reserved for the first waiter.
             #expect(try await semaphore.tryAcquire() == nil)
             let single = Task { try await semaphore.acquire() }
             try await untilQueued(3, at: semaphore.path, client)
@@ -49,8 +49,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// One release of many permits lets in as many as there is room for: each tells the one behind.
-    @Test func manyAreLetInByOneRelease() async throws {
+    /// Releasing several permits admits as many waiters as fit, because each admitted waiter notifies the next.
+    @Test func oneReleaseAdmitsSeveralWaiters() async throws {
         try await SharedServer.withClient { client in
             let semaphore = try client.semaphore("/permits", permits: 5)
             let all = try await semaphore.acquire(permits: 5)
@@ -69,7 +69,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// kazoo's semaphore forgets its lease on a reconnect. Here it is found again, or gone with its session: none is kept for nobody.
+    /// kazoo's semaphore forgets its lease on a reconnect. Here, a znode is either recovered or deleted with its
+    /// session, so no permit leaks.
     @Test func aLeaseIsNotOrphanedByAReconnect() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
@@ -89,7 +90,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoNamesAnotherNumberIsRefused() async throws {
+    @Test func mismatchedPermitCountIsRejected() async throws {
         try await SharedServer.withClient { client in
             let lease = try await client.semaphore("/permits", permits: 3).acquire()
             let other = try client.semaphore("/permits", permits: 4)
@@ -101,7 +102,7 @@ import ZooKeeperTestKit
             }
             #expect(try await client.children(other.path) == [String(lease.node.name)])
             await lease.release()
-            // Whatever a mutex writes there must not make it forget.
+            // A mutex on the same path must not overwrite the stored permit count.
             for _ in 0..<3 { await (try await client.lock("/permits").acquire()).release() }
             let path = try NodePath("/lock")
             await (try await client.lock("/lock").acquire()).release()
@@ -114,7 +115,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsRefusedAtOnce() async throws {
+    @Test func invalidArgumentsAreRejected() async throws {
         try await SharedServer.withClient { client in
             for permits in [0, -1, Int.max, 100_000_000] {
                 #expect(throws: ZooKeeperError.self) { try client.semaphore("/permits", permits: permits) }
@@ -134,8 +135,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A mutex on the same path waits for all who hold permits, and who want permits wait for it.
-    @Test func aMutexOnTheSamePath() async throws {
+    /// A mutex on the same path waits for all permit holders, and requests for permits wait for the mutex.
+    @Test func mutexAndSemaphoreOnSamePathExcludeEachOther() async throws {
         try await SharedServer.withClient { client in
             let semaphore = try client.semaphore("/permits", permits: 2)
             let lock = try client.lock("/permits")
@@ -151,8 +152,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Somebody who waits gives up, anywhere in the queue, and somebody whose znode is deleted by hand comes again.
-    @Test func waitersThatGoHoldUpNobody() async throws {
+    /// Waiters are cancelled at different positions in the queue, and one whose znode is deleted externally rejoins it.
+    @Test func departingWaitersDoNotBlockOthers() async throws {
         try await SharedServer.withClient { client in
             let semaphore = try client.semaphore("/permits", permits: 2)
             let held = [try await semaphore.acquire(), try await semaphore.acquire()]
@@ -161,7 +162,7 @@ import ZooKeeperTestKit
                 waiters.append(Task { await (try await semaphore.acquire()).release() })
                 try await untilQueued(count, at: semaphore.path, client)
             }
-            // The first of those who wait, and one in the middle.
+            // Cancel the first waiter and one in the middle.
             for index in [0, 3] {
                 waiters[index].cancel()
                 _ = await waiters[index].result
@@ -175,7 +176,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [false, true]) func aWaitForPermitsEndsWithItsTaskOrItsClient(closes: Bool) async throws {
+    @Test(arguments: [false, true]) func waitForPermitsEndsOnCancellationOrClientClose(closes: Bool) async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { holder in
                 let lease = try await holder.semaphore("/permits", permits: 2).acquire()

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @Suite(.weighty) struct StripedLockTests {
-    /// Two keys of one stripe, and one of another.
+    /// Returns two keys that map to the same stripe and one that maps to a different stripe.
     private func keys(of lock: StripedLock) -> (one: String, same: String, other: String) {
         let keys = (0..<1000).map { "key-\($0)" }
         let one = keys[0]
@@ -37,15 +37,15 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoNamesAnotherNumberIsRefused() async throws {
+    @Test func mismatchedStripeCountIsRejected() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.stripedLock("/orders", stripes: 16)
             let lease = try await lock.acquire(["a", "b"])
             let other = try client.stripedLock("/orders", stripes: 17)
-            let disagreement = LockError.stripesDisagree(
+            let mismatch = LockError.stripesDisagree(
                 lock.path, expected: StripeLayout(count: 17), found: StripeLayout(count: 16))
-            await #expect(throws: disagreement) { try await other.acquire(["a", "b"]) }
-            await #expect(throws: disagreement) { try await other.tryAcquire(["a"]) }
+            await #expect(throws: mismatch) { try await other.acquire(["a", "b"]) }
+            await #expect(throws: mismatch) { try await other.tryAcquire(["a"]) }
             for number in 0..<17 {
                 let path = try NodePath("/orders/stripe-000" + (number < 10 ? "0" : "") + "\(number)")
                 guard try await client.exists(path) != nil else { continue }
@@ -53,10 +53,11 @@ import ZooKeeperTestKit
                 #expect(left == (path == lock.path(of: "a") || path == lock.path(of: "b") ? 1 : 0))
             }
             await lease.release()
-            // A mutex on the same path does not make it forget; and a mutex's path is no striped lock's.
+            // A mutex on the same path must not overwrite the stored layout, and a mutex's path cannot be used for a
+            // striped lock.
             let mutex = try client.lock("/orders")
             for _ in 0..<3 { try await mutex.withLock { _ in } }
-            await #expect(throws: disagreement) { try await other.acquire(["a"]) }
+            await #expect(throws: mismatch) { try await other.acquire(["a"]) }
             try await client.lock("/mutex").withLock { _ in }
             let wrong = try client.stripedLock("/mutex", stripes: 4)
             await #expect(throws: LockError.stripesDisagree(wrong.path, expected: wrong.layout, found: nil)) {
@@ -65,7 +66,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func transfersInAnyOrderDoNotWaitForEachOther() async throws {
+    @Test func transfersInAnyKeyOrderDoNotDeadlock() async throws {
         try await SharedServer.withRoot { configuration in
             let inside = Recorder<Int>()
             try await withThrowingTaskGroup { group in
@@ -87,7 +88,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsRefusedAtOnce() async throws {
+    @Test func invalidArgumentsAreRejected() async throws {
         try await SharedServer.withClient { client in
             #expect(throws: ZooKeeperError.self) { try client.stripedLock("/", stripes: 4) }
             let lock = try client.stripedLock("/orders", stripes: 4)

@@ -4,10 +4,11 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A session that has had a lock to itself takes it without looking into the queue: on real servers, where others come at the worst moment.
-@Suite(.light) struct VacancyServerTests {
-    /// Often enough to count on it the next time.
-    private func haveToItself(_ lock: DistributedLock) async throws -> Lease {
+/// Tests the uncontended fast path, in which a session that has been a lock's only user acquires it without listing the
+/// queue. The tests use real servers and introduce other clients at the worst possible moments.
+@Suite(.light) struct FastPathServerTests {
+    /// Acquires and releases `lock` often enough to enable the fast path, then acquires it once more.
+    private func acquireOnFastPath(_ lock: DistributedLock) async throws -> Lease {
         for _ in 0..<20 { await (try lock.acquire()).release() }
         return try await lock.acquire()
     }
@@ -18,11 +19,11 @@ import ZooKeeperTestKit
         return try #require(Int(entry.node.name.suffix(10)))
     }
 
-    /// Puts another path of the same name in its place, of which so many numbers are used up: in next to no time, as whoever was alone here
-    /// counts on that for a fifth of a second only.
+    /// Deletes and recreates `path`, then uses up `count` sequence numbers. A single transaction does all of this,
+    /// because the fast path assumes an empty queue for only 200 ms.
     ///
-    /// - Parameter holder: the name of one who is in the queue from the beginning.
-    private func makeAnew(
+    /// - Parameter holder: The name of a contender znode to create in the same transaction.
+    private func recreate(
         _ path: NodePath, usingUp count: Int, holder: String? = nil, _ client: ZooKeeperClient
     ) async throws {
         var transaction = Transaction()
@@ -37,7 +38,7 @@ import ZooKeeperTestKit
         _ = try await client.commit(transaction)
     }
 
-    private func withTwo(_ body: (ZooKeeperClient, ZooKeeperClient) async throws -> Void) async throws {
+    private func withTwoClients(_ body: (ZooKeeperClient, ZooKeeperClient) async throws -> Void) async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { one in
                 try await ZooKeeperClient.with(configuration) { other in try await body(one, other) }
@@ -45,10 +46,10 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func somebodyWhoHasComeIsNotOvertaken() async throws {
-        try await withTwo { one, other in
+    @Test func fastPathDoesNotOvertakeAnotherContender() async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.lock("/lock"), try other.lock("/lock"))
-            await (try await haveToItself(mine)).release()
+            await (try await acquireOnFastPath(mine)).release()
             let held = try await theirs.acquire()
             let attempt = Task { try await mine.acquire() }
             try await untilChildren(of: mine.path, other, count: 2)
@@ -60,15 +61,16 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The path is deleted and made again, and others come and go until the number is the one that would follow.
-    @Test(arguments: [0, 1, 2]) func anotherPathOfTheSameNameIsNotTakenForTheOldOne(more: Int) async throws {
-        try await withTwo { one, other in
+    /// The path is deleted and recreated, and its sequence counter is advanced to the value that the fast path expects.
+    @Test(arguments: [0, 1, 2]) func recreatedPathIsNotMistakenForOriginal(more: Int) async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.lock("/lock"), try other.lock("/lock"))
-            let last = try await haveToItself(mine)
+            let last = try await acquireOnFastPath(mine)
             let number = try await sequence(last, other, mine.path)
             await last.release()
-            // Up to a holder that has the number behind the last one, so that whoever comes now has the next but one; or fewer.
-            try await makeAnew(mine.path, usingUp: number + more - 1, other)
+            // Give the other holder a sequence number close to our last one. Depending on `more`, our next znode gets
+            // the same number as before, the expected next number or the one after that.
+            try await recreate(mine.path, usingUp: number + more - 1, other)
             let held = try await theirs.acquire()
             #expect(try await sequence(held, other, mine.path) == number + more - 1)
             #expect(try await mine.withLockIfAvailable { _ in } == nil)
@@ -78,22 +80,23 @@ import ZooKeeperTestKit
         }
     }
 
-    /// What shows that it is another path arrives when the request to enter is on its way, which gets the number that would follow.
-    @Test func aPathThatIsReplacedWhileTheNextOneIsOnItsWay() async throws {
-        try await withTwo { one, other in
+    /// The notification that the path was recreated arrives while our create is in flight, and that create gets exactly
+    /// the expected sequence number.
+    @Test func pathRecreatedDuringCreateDoesNotGrantLock() async throws {
+        try await withTwoClients { one, other in
             var replaced = 0
             for round in 0..<40 {
                 let lock = try one.lock("/lock-\(round)")
-                let last = try await haveToItself(lock)
+                let last = try await acquireOnFastPath(lock)
                 let number = try await sequence(last, other, lock.path)
                 await last.release()
                 let replacement = Task {
                     let holder = "_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000000"
-                    try await makeAnew(lock.path, usingUp: number, holder: holder, other)
+                    try await recreate(lock.path, usingUp: number, holder: holder, other)
                 }
                 if round % 2 == 1 { await Task.yield() }
                 let lease = try await lock.tryAcquire()
-                // It fails where this one was there first.
+                // The replacement fails if our znode was created first.
                 if case .success = await replacement.result {
                     replaced += 1
                     #expect(lease == nil)
@@ -104,9 +107,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Many at a time, who come and go as they like, and nobody is ever inside beside somebody else.
-    @Test func aLockThatIsMostlyOnesOwn() async throws {
-        try await withTwo { one, other in
+    /// Several workers acquire the lock at different rates, and their critical sections must never overlap.
+    @Test func rarelyContendedLockStaysExclusive() async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.lock("/lock"), try other.lock("/lock"))
             let inside = Recorder<Int>()
             try await withThrowingTaskGroup { group in
@@ -120,7 +123,7 @@ import ZooKeeperTestKit
                                 try lease.checkHeld()
                                 #expect(inside.all.count == before + 1)
                             }
-                            // In bursts, with pauses in which somebody else has the lock to itself.
+                            // Work in bursts, with pauses that leave the lock uncontended for another worker.
                             if worker > 0, round % 5 == 4 { try await Task.sleep(for: .milliseconds(30)) }
                         }
                     }
@@ -132,10 +135,10 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aCallerThatGivesUpLeavesNothing() async throws {
-        try await withTwo { one, other in
+    @Test func cancelledAcquireLeavesNoNode() async throws {
+        try await withTwoClients { one, other in
             let lock = try one.lock("/lock")
-            await (try await haveToItself(lock)).release()
+            await (try await acquireOnFastPath(lock)).release()
             for round in 0..<100 {
                 let attempt = Task { try await lock.acquire() }
                 if round % 3 > 0 { await Task.yield() }
@@ -147,14 +150,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aLockWhoseServerRestarts() async throws {
+    @Test func fastPathWorksAfterServerRestart() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.brief(server.connectString)) { client in
                 let lock = try client.lock("/lock")
-                let before = try await haveToItself(lock)
+                let before = try await acquireOnFastPath(lock)
                 await before.release()
                 try await server.restart()
-                let after = try await haveToItself(lock)
+                let after = try await acquireOnFastPath(lock)
                 #expect(after.fencingToken > before.fencingToken)
                 await after.release()
                 try await untilChildren(of: lock.path, client, count: 0)
@@ -162,20 +165,20 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whoever watches the same path, and whether it still cares, makes no difference.
-    @Test(arguments: [true, false]) func somebodyElsesWatchOnTheSamePath(isFirst: Bool) async throws {
-        try await withTwo { one, other in
+    /// An application watch on the lock path must not affect the fast path, even after that watch is dropped.
+    @Test(arguments: [true, false]) func applicationWatchOnLockPathDoesNotAffectFastPath(isFirst: Bool) async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.lock("/lock"), try other.lock("/lock"))
             await (try mine.acquire()).release()
             var watch: Watch? = isFirst ? try await one.getAndWatch(mine.path).watch : nil
-            let last = try await haveToItself(mine)
+            let last = try await acquireOnFastPath(mine)
             let number = try await sequence(last, other, mine.path)
             if !isFirst { watch = try await one.getAndWatch(mine.path).watch }
-            // Dropped.
+            // Drop the watch.
             watch = nil
             #expect(watch == nil)
             await last.release()
-            try await makeAnew(mine.path, usingUp: number, other)
+            try await recreate(mine.path, usingUp: number, other)
             let held = try await theirs.acquire()
             #expect(try await sequence(held, other, mine.path) == number)
             #expect(try await mine.withLockIfAvailable { _ in } == nil)
@@ -183,9 +186,10 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A reader had the queue to itself; and then there is one of another client that a reader does not mind, and a writer does.
-    @Test func aWriterMindsTheReadersThatAReaderDoesNot() async throws {
-        try await withTwo { one, other in
+    /// Another client's reader does not block our readers. It must still block our writer, however often our readers
+    /// have acquired the lock without waiting.
+    @Test func writerWaitsForReadersThatDidNotBlockOurReaders() async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.readWriteLock("/lock"), try other.readWriteLock("/lock"))
             for _ in 0..<10 {
                 await (try mine.readLock.acquire()).release()
@@ -197,7 +201,7 @@ import ZooKeeperTestKit
             #expect(held.isHeld)
             await held.release()
             for _ in 0..<20 { await (try mine.readLock.acquire()).release() }
-            // A reader in the place of a writer.
+            // A downgrade replaces the writer's znode with a reader's.
             let writer = try await mine.writeLock.acquire()
             try await writer.downgrade()
             #expect(try await mine.writeLock.withLockIfAvailable { _ in } == nil)
@@ -209,12 +213,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The znode of the holder, and with it its number, is taken away by hand while others of the session come and go.
-    @Test func aHolderWhoseZnodeIsDeletedByHand() async throws {
-        try await withTwo { one, other in
+    /// Another client deletes the holder's znode while other contenders in the holder's session join and leave the
+    /// queue.
+    @Test func lockStaysExclusiveAfterHolderNodeIsDeletedExternally() async throws {
+        try await withTwoClients { one, other in
             let lock = try one.lock("/lock")
             for _ in 0..<10 {
-                let lease = try await haveToItself(lock)
+                let lease = try await acquireOnFastPath(lock)
                 try await other.delete(lease.node)
                 let next = try await lock.acquire()
                 #expect(next.fencingToken > lease.fencingToken)
@@ -227,9 +232,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The layout is looked at each time, also where the listings are saved.
-    @Test func stripesThatAreOthersMeanwhile() async throws {
-        try await withTwo { one, other in
+    /// The stripe layout is checked on every acquisition, even when the fast path skips the listings.
+    @Test func changedStripeLayoutIsDetectedOnFastPath() async throws {
+        try await withTwoClients { one, other in
             let lock = try one.stripedLock("/stripes", stripes: 4)
             for _ in 0..<20 { await (try lock.acquire(["key"])).release() }
             let (data, stat) = try await other.get(lock.path)
@@ -240,11 +245,12 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Where the path may be written and not read, nothing is known, and nothing is taken.
-    @Test func aPathThatMayNotBeReadAnyMore() async throws {
-        try await withTwo { one, other in
+    /// If the path is writable but not readable, the client cannot know the state of the queue and must not take the
+    /// lock.
+    @Test func acquireFailsAfterPathBecomesUnreadable() async throws {
+        try await withTwoClients { one, other in
             let (mine, theirs) = (try one.lock("/lock"), try other.lock("/lock"))
-            await (try haveToItself(mine)).release()
+            await (try acquireOnFastPath(mine)).release()
             let held = try await theirs.acquire()
             try await other.setACL([ACL(.all.subtracting(.read), scheme: "world", id: "anyone")], of: mine.path)
             await #expect(throws: LockError.self) { try await mine.acquire() }

@@ -5,25 +5,26 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// From one holder to the next: within a session, and without waiting for the release.
-@Suite(.weighty) struct HandOverTests {
-    /// Until the second would be granted by the deletion of the first's node alone: the lock's two nodes are watched.
-    private func untilArmed(_ client: ZooKeeperClient, on server: TestServer) async throws {
+/// Tests handovers that do not wait for the server: within one session, and after a background release.
+@Suite(.weighty) struct LockHandoverTests {
+    /// Waits until both contender znodes are watched. From then on, deleting the holder's znode is enough to grant the
+    /// lock to the waiter.
+    private func waitForWatches(_ client: ZooKeeperClient, on server: TestServer) async throws {
         while try await server.fourLetterWord("wchs").hasPrefix("1 connections watching 2 paths") == false {
             try await Task.sleep(for: .milliseconds(5))
         }
-        // Answers come in order: with this one, those to the requests that have set the watches are there.
+        // Responses arrive in order, so once this one arrives, so have those to the requests that set the watches.
         _ = try await client.exists(.root)
     }
 
     @Test(arguments: [DistributedLock.Release.awaited, .background])
-    func aTurnWithinASessionDoesNotWaitForTheServers(release: DistributedLock.Release) async throws {
+    func handoverWithinSessionDoesNotWaitForServer(release: DistributedLock.Release) async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let lock = try client.lock("/lock", options: .with(release))
                 let first = try await lock.acquire()
                 let waiter = Task { try await lock.acquire() }
-                try await untilArmed(client, on: server)
+                try await waitForWatches(client, on: server)
                 try server.pause()
                 async let released: Void = first.release()
                 let second = try await waiter.value
@@ -32,13 +33,13 @@ import ZooKeeperTestKit
                 try server.resume()
                 await released
                 await second.release()
-                // Executed behind the removals.
+                // The server executes this check after the deletes.
                 try await expectNobodyLeft(at: lock.path, client)
             }
         }
     }
 
-    @Test func aReleaseInTheBackgroundDoesNotWaitForTheServers() async throws {
+    @Test func backgroundReleaseDoesNotWaitForServer() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
                 let lock = try client.lock("/lock", options: .with(.background))
@@ -46,7 +47,7 @@ import ZooKeeperTestKit
                 try server.pause()
                 await lease.release()
                 #expect(!lease.isHeld)
-                // Nobody has been asked, so nobody has answered: the znode is still there.
+                // The paused server has not processed the delete, so the znode still exists.
                 let next = Task { try await lock.acquire() }
                 try server.resume()
                 let token = try await next.value.fencingToken
@@ -55,7 +56,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func turnsWithinSessionsKeepTheOrderOfAll() async throws {
+    @Test func handoversWithinSessionsPreserveGlobalOrder() async throws {
         try await SharedServer.withRoot { configuration in
             let (inside, tokens) = (Recorder<Int>(), Recorder<FencingToken>())
             try await withThrowingTaskGroup { group in
@@ -79,7 +80,8 @@ import ZooKeeperTestKit
                             }
                             try await tasks.waitForAll()
                         }
-                        // Those of the three others, all of whom may be waiting for their last turn.
+                        // Only the other three sessions can still have znodes, at most one for each of their eight
+                        // tasks.
                         let left = try await client.children(NodePath("/lock")).count
                         #expect(left <= 24)
                         await client.close()

@@ -4,15 +4,15 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Who may not, cannot; and is told which right is missing, and where.
-@Suite(.weighty) struct LockRightsTests {
+/// Tests that ACLs are enforced and that each error names the missing permission and its path.
+@Suite(.weighty) struct LockACLTests {
     private struct Parties {
         var ann: ZooKeeperClient
         var friend: ZooKeeperClient
         var stranger: ZooKeeperClient
     }
 
-    /// Two clients that authenticate as the same user, and one that does as another.
+    /// Runs `body` with two clients that authenticate as the same user and a third that authenticates as another user.
     private func withParties(_ body: (Parties) async throws -> Void) async throws {
         try await SharedServer.withRoot { configuration in
             func client(_ user: String) async throws -> ZooKeeperClient {
@@ -34,23 +34,24 @@ import ZooKeeperTestKit
         return options
     }()
 
-    /// Expects that a right is missing; nothing else.
+    /// Expects `attempt` to fail specifically because `permission` is missing on `path`.
     private func expectMissing(
-        _ right: String, on path: NodePath, location: SourceLocation = #_sourceLocation,
+        _ permission: String, on path: NodePath, location: SourceLocation = #_sourceLocation,
         _ attempt: () async throws -> Void
     ) async {
         do {
             try await attempt()
-            Issue.record("was allowed", sourceLocation: location)
+            Issue.record("the operation should have been denied", sourceLocation: location)
         } catch {
             let cause = (error as? LockError)?.session ?? error as? ZooKeeperError
             #expect(cause?.code == .notAuthorized, "\(error)", sourceLocation: location)
             #expect(
-                "\(error)".contains("the right '\(right)' is missing on \(path)"), "\(error)", sourceLocation: location)
+                "\(error)".contains("the permission '\(permission)' is missing on \(path)"), "\(error)",
+                sourceLocation: location)
         }
     }
 
-    @Test func aStrangerCanNeitherEnterNorSeeNorAskNorBreak() async throws {
+    @Test func otherUserCannotAcquireInspectRevokeOrBreak() async throws {
         try await withParties { parties in
             let lock = try parties.ann.lock("/private", options: Self.ours)
             let lease = try await lock.acquire()
@@ -64,7 +65,7 @@ import ZooKeeperTestKit
             }
             await expectMissing("read", on: lock.path) { try await theirs.revoke() }
             await expectMissing("read", on: lock.path) { try await theirs.break(token: lease.fencingToken) }
-            // Who knows the node's name by other means.
+            // Access is denied even if the other user learns the znode's name some other way.
             let entry = try #require(try await parties.ann.queue(of: lock.path).holder)
             await expectMissing("delete", on: lock.path) { try await parties.stranger.break(entry) }
             await expectMissing("read", on: lease.node) { try await parties.stranger.revoke(entry) }
@@ -76,7 +77,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aFriendCanDoAllOfIt() async throws {
+    @Test func sameUserCanAcquireInspectRevokeAndBreak() async throws {
         try await withParties { parties in
             let lease = try await parties.ann.lock("/private", options: Self.ours).acquire()
             let lock = try parties.friend.lock("/private", options: Self.ours)
@@ -86,7 +87,7 @@ import ZooKeeperTestKit
             var events = lease.events.makeAsyncIterator()
             try await lock.revoke(reason: "please")
             guard case .revocationRequested? = await events.next() else {
-                Issue.record("not told")
+                Issue.record("expected a revocationRequested event")
                 return
             }
             try await lock.break(token: lease.fencingToken)
@@ -95,23 +96,23 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoMaySeeTheQueueButNotTheRecordsSeesThePlaces() async throws {
+    @Test func readableQueueWithUnreadableNodesShowsPositionsOnly() async throws {
         try await withParties { parties in
             let path = try NodePath("/half")
             try await parties.ann.create(path, acl: [.creator, .readable])
             let lease = try await parties.ann.lock("/half", options: Self.ours).acquire()
             let queue = try await parties.stranger.queue(of: path)
             let holder = try #require(queue.holder)
-            // Servers of today say nothing of a znode that may not be read, but that it is there.
-            let isUntold = try await SharedServer.existsNeedsRead.value
-            #expect(holder.fencingToken == (isUntold ? FencingToken(rawValue: 0) : lease.fencingToken))
+            // For an unreadable znode, newer servers reveal only that it exists.
+            let isStatHidden = try await SharedServer.existsNeedsRead.value
+            #expect(holder.fencingToken == (isStatHidden ? FencingToken(rawValue: 0) : lease.fencingToken))
             #expect(holder.node == lease.node && holder.owner == nil && holder.identifier == nil)
             let theirs = try parties.stranger.lock("/half")
             await expectMissing("create", on: path) { _ = try await theirs.acquire() }
             await expectMissing("delete", on: path) { _ = try await parties.stranger.break(holder) }
             await expectMissing("read", on: lease.node) { try await theirs.revoke() }
             await lease.release()
-            // The record may be read, and not written.
+            // Now make the holder's znode readable but not writable.
             var options = Self.ours
             options.acl = [.creator, .readable]
             let second = try await parties.ann.lock("/half", options: options).acquire()
@@ -122,7 +123,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aPathThatMayNotBeMadeIsNamedWhereTheRightIsMissing() async throws {
+    @Test func deniedParentCreationReportsRestrictingAncestor() async throws {
         try await withParties { parties in
             let root = try NodePath("/ours")
             try await parties.ann.create(root, acl: [.creator])
@@ -135,7 +136,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theRightsOfWhomNobodyKnowsAreRefused() async throws {
+    @Test func creatorACLIsRejectedWithoutAuthentication() async throws {
         try await SharedServer.withClient { client in
             // The creator has not authenticated.
             let error = await #expect(throws: LockError.self) {
@@ -146,7 +147,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func elsewhereTheMissingRightIsNamedToo() async throws {
+    @Test func clientOperationsReportMissingPermission() async throws {
         try await withParties { parties in
             let path = try NodePath("/a")
             try await parties.ann.create(path, acl: [.creator])
@@ -159,7 +160,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anElectionIsForThoseWhoMay() async throws {
+    @Test func electionEnforcesACL() async throws {
         try await withParties { parties in
             var options = LeaderElection.Options()
             options.acl = [.creator]
