@@ -6,11 +6,11 @@ import ZooKeeperTestKit
 
 @testable import Everyday
 
-/// The programs of `examples/Everyday`, which people copy.
+/// Tests the sample code in `examples/Everyday`, which users are expected to copy.
 @Suite(.light) struct EverydayTests {
     private let ensemble = MemoryEnsemble()
 
-    @Test func settingsHaveADefaultAreSharedAndReset() async throws {
+    @Test func settingsUseDefaultAreSharedAndCanBeReset() async throws {
         try await ensemble.with { client in
             let settings = Settings(client: client)
             #expect(try await settings.value(of: "colour", default: "blue") == "blue")
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func everyVisitorCounts() async throws {
+    @Test func visitorCounterLosesNoConcurrentIncrements() async throws {
         try await ensemble.with { client in
             let counts = try await withThrowingTaskGroup { group in
                 for _ in 0..<20 { group.addTask { try await countVisitor(client) } }
@@ -35,7 +35,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aSaleIsMadeInTimeOrNotAtAll() async throws {
+    @Test func saleSucceedsOnlyIfLockIsAcquiredInTime() async throws {
         try await ensemble.with { client in
             #expect(try await sell("cup", within: .seconds(60), client) { _ in 7 } == "sold, 7 left")
             let lease = try await client.lock("/shop/cup").acquire()
@@ -44,27 +44,27 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneCleansUpAtATime() async throws {
+    @Test func cleanupIsSkippedWhileAnotherIsRunning() async throws {
         try await ensemble.with { client in
-            let isAlone = try await cleanUp(client) {
-                let isSecond = try await cleanUp(client) { Issue.record("two at a time") }
-                #expect(!isSecond)
+            let didRunFirst = try await cleanUp(client) {
+                let didRunSecond = try await cleanUp(client) { Issue.record("two cleanups ran concurrently") }
+                #expect(!didRunSecond)
             }
-            #expect(isAlone)
+            #expect(didRunFirst)
         }
     }
 
-    @Test func aReportIsWrittenOnce() async throws {
+    @Test func reportIsWrittenOnlyOnce() async throws {
         let reports = Counter()
         try await ensemble.with { client in
             for _ in 0..<3 {
-                let place = try await report(of: "2026-12-17", client) { "/reports/\(reports.add())" }
-                #expect(place == "/reports/1")
+                let location = try await report(of: "2026-12-17", client) { "/reports/\(reports.add())" }
+                #expect(location == "/reports/1")
             }
         }
     }
 
-    @Test func pricesAreDownloadedOnceAndAfterARefresh() async throws {
+    @Test func pricesAreCachedUntilRefresh() async throws {
         let downloads = Counter()
         try await ensemble.with { client in
             let cache = try PriceCache(client)
@@ -74,7 +74,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func oneLeadsAndTheOthersKnowWhere() async throws {
+    @Test func leaderPublishesItsAddress() async throws {
         try await ensemble.with { client in
             #expect(try await leader(client) == nil)
             let addresses = Recorder<String?>()
@@ -93,7 +93,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aChangedSettingIsFollowed() async throws {
+    @Test func watcherReceivesChangedSetting() async throws {
         try await ensemble.with { client in
             let levels = Recorder<String>()
             try await followLogLevel(client) { level in
@@ -105,7 +105,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func membersComeAndGoWithTheirSessions() async throws {
+    @Test func memberIsRemovedWhenItsSessionCloses() async throws {
         try await ensemble.with { client in
             #expect(try await Members(client).all() == [])
             try await Members(client).join(as: "red")
@@ -117,7 +117,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func atMostThreeDownloadAtATime() async throws {
+    @Test func atMostThreeDownloadsRunConcurrently() async throws {
         let (running, done) = (Counter(), Counter())
         try await ensemble.with { client in
             try await download((1...20).map { "file-\($0)" }, client) { _ in

@@ -4,27 +4,27 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Znodes that have somebody's data, and are in the place of a recipe's: nothing is written over.
+/// Tests that recipes never overwrite another application's data when it is stored at a path that they use.
 @Suite(.light) struct ForeignDataTests {
     private static let text = [UInt8]("{\"currency\": \"EUR\"}".utf8)
 
-    private func living(_ life: Duration, acl: [ACL] = [.open]) -> RunOnce.Options {
+    private func makeOptions(timeToLive lifetime: Duration, acl: [ACL] = [.open]) -> RunOnce.Options {
         var options = RunOnce.Options()
-        options.timeToLive = life
+        options.timeToLive = lifetime
         options.acl = acl
         return options
     }
 
-    @Test func aResultWithATimeToLiveLeavesThePathAlone() async throws {
+    @Test func runOnceWithTimeToLiveDoesNotModifyParentData() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let path = try NodePath("/prices")
             try await client.create(path, data: Self.text)
-            for life in [Duration.seconds(60), .milliseconds(1)] {
-                // Others know nothing of the time yet.
+            for lifetime in [Duration.seconds(60), .milliseconds(1)] {
+                // Also use a new client, which has not read the server clock yet.
                 try await ensemble.with { other in
                     for client in [client, other] {
-                        let once = try client.runOnce("/prices", options: living(life))
+                        let once = try client.runOnce("/prices", options: makeOptions(timeToLive: lifetime))
                         for number in 0..<3 { _ = try await once.value { _ in [UInt8(number)] } }
                         _ = try await once.current()
                         try await once.invalidate()
@@ -37,8 +37,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Somebody has made the path by hand, or as the parent of something else.
-    @Test func aPathWithoutDataIsTaken() async throws {
+    /// An empty znode may have been created manually, or as the parent of another znode.
+    @Test func existingEmptyZnodeIsAdopted() async throws {
         try await MemoryEnsemble().with { client in
             for path in ["/new", "/old", "/changed"] { try await client.create(NodePath(path)) }
             let semaphore = try client.semaphore("/new", permits: 2)
@@ -63,8 +63,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Who may queue on a path, and not write there, cannot make it a semaphore's.
-    @Test func whoMayNotWriteIsToldSo() async throws {
+    /// A client that may join the queue but lacks the `write` permission cannot store the permit or stripe count in the
+    /// path.
+    @Test func missingWritePermissionIsReported() async throws {
         try await MemoryEnsemble().with { client in
             let acl = [ACL([.read, .create, .delete], scheme: "world", id: "anyone")]
             for path in ["/s", "/o"] { try await client.create(NodePath(path), acl: acl) }
@@ -82,73 +83,73 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aSemaphoreKeepsItsPermitsBesideAResult() async throws {
+    @Test func runOnceOnSamePathPreservesSemaphorePermitCount() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             try await client.semaphore("/jobs", permits: 2).withPermits { _ in }
-            _ = try await client.runOnce("/jobs", options: living(.seconds(60))).value { _ in [1] }
+            _ = try await client.runOnce("/jobs", options: makeOptions(timeToLive: .seconds(60))).value { _ in [1] }
             try await ensemble.with { other in
-                let once = try other.runOnce("/jobs", options: living(.seconds(60)))
+                let once = try other.runOnce("/jobs", options: makeOptions(timeToLive: .seconds(60)))
                 #expect(try await once.current() == [1])
                 try await other.semaphore("/jobs", permits: 2).withPermits(timeout: .seconds(30)) { _ in }
             }
         }
     }
 
-    @Test func whoMayOnlyReadGetsTheResult() async throws {
+    @Test func readOnlyClientGetsStoredResult() async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.credentials = [.digest(user: "owner", password: "x")]
         try await ensemble.with(configuration) { owner in
             try await ensemble.with { reader in
-                let options = living(.seconds(60), acl: [.creator, .readable])
+                let options = makeOptions(timeToLive: .seconds(60), acl: [.creator, .readable])
                 _ = try await owner.runOnce("/prices", options: options).value { _ in [1] }
                 let once = try reader.runOnce("/prices", options: options)
                 #expect(try await once.current() == [1])
                 #expect(try await once.value { _ in [2] } == [1])
-                let brief = try reader.runOnce("/prices", options: living(.milliseconds(1)))
-                // By the clock of the machine, which is the servers' here.
-                while try await brief.current() != nil { await Task.yield() }
-                // The invalidation of a result is a write.
+                let shortLived = try reader.runOnce("/prices", options: makeOptions(timeToLive: .milliseconds(1)))
+                // Wait for the result to expire. The in-memory servers use this machine's clock.
+                while try await shortLived.current() != nil { await Task.yield() }
+                // Invalidating a result requires the `write` permission.
                 await expect(.notAuthorized) { try await once.invalidate() }
             }
         }
     }
 
-    @Test func whatIsInThePlaceOfAResultIsNotWrittenOver() async throws {
+    @Test func foreignDataAtResultPathIsNotOverwritten() async throws {
         try await MemoryEnsemble().with { client in
-            let place = try NodePath("/exams/result")
+            let occupiedPath = try NodePath("/exams/result")
             try await client.create(NodePath("/exams"))
-            try await client.create(place, data: Self.text)
+            try await client.create(occupiedPath, data: Self.text)
             let once = try client.runOnce("/exams")
             #expect(try await once.current() == nil)
             let error = await #expect(throws: LockError.self) {
                 try await once.value { _ in
-                    Issue.record("computed for nothing")
+                    Issue.record("computed a result that cannot be stored")
                     return [1]
                 }
             }
             #expect(error?.session?.code == .invalidArgument)
-            #expect(error?.session?.path == place)
+            #expect(error?.session?.path == occupiedPath)
             await expect(.invalidArgument) { try await once.invalidate() }
-            let (data, stat) = try await client.get(place)
+            let (data, stat) = try await client.get(occupiedPath)
             #expect(data == Self.text)
             #expect(stat.version == 0)
-            // One without data is nobody's.
-            try await client.set(place, data: [])
+            // An empty znode holds no foreign data, so the recipe may use it.
+            try await client.set(occupiedPath, data: [])
             #expect(try await once.value { _ in [1] } == [1])
         }
     }
 
-    @Test func whatIsInThePlaceOfAnAttemptIsNotWrittenOver() async throws {
+    @Test func foreignDataAtAttemptPathIsNotOverwritten() async throws {
         try await MemoryEnsemble().with { client in
-            let place = try NodePath("/exams/attempts/ann")
+            let occupiedPath = try NodePath("/exams/attempts/ann")
             try await client.ensureExists(NodePath("/exams/attempts"))
-            try await client.create(place, data: Self.text)
+            try await client.create(occupiedPath, data: Self.text)
             let claims = try client.batchClaim("/exams")
             let error = await #expect(throws: LockError.self) { try await claims.claim(["ann"], upTo: 1) }
             #expect(error?.session?.code == .invalidArgument, "\(error as Any)")
-            let (data, stat) = try await client.get(place)
+            let (data, stat) = try await client.get(occupiedPath)
             #expect(data == Self.text)
             #expect(stat.version == 0)
             let others = try await claims.claim(["bob"], upTo: 1)

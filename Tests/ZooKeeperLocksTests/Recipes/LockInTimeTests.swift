@@ -4,21 +4,22 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Every recipe that can be waited for answers `nil` when its time is up, and leaves nothing in the queue.
+/// Tests that each lock type's `tryAcquire(timeout:)` and `with…IfAvailable(timeout:)` methods return `nil` on timeout
+/// and leave no znode in the queue.
 @Suite(.light) struct LockInTimeTests {
-    private let brief = Duration.milliseconds(20)
-    /// For what is free, on however busy a machine.
-    private let ample = Duration.seconds(60)
+    private let shortTimeout = Duration.milliseconds(20)
+    /// Long enough to acquire a free lock even on a busy machine.
+    private let longTimeout = Duration.seconds(60)
 
-    @Test func aLock() async throws {
+    @Test func lockReturnsNilOnTimeout() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock")
-            let lease = try #require(try await lock.tryAcquire(timeout: ample))
-            #expect(try await lock.tryAcquire(timeout: brief) == nil)
+            let lease = try #require(try await lock.tryAcquire(timeout: longTimeout))
+            #expect(try await lock.tryAcquire(timeout: shortTimeout) == nil)
             #expect(try await lock.tryAcquire(timeout: .zero) == nil)
-            #expect(try await lock.withLockIfAvailable(timeout: brief) { _ in 7 } == nil)
+            #expect(try await lock.withLockIfAvailable(timeout: shortTimeout) { _ in 7 } == nil)
             #expect(try await client.children(lock.path).count == 1)
-            async let next = lock.withLockIfAvailable(timeout: ample) { _ in 7 }
+            async let next = lock.withLockIfAvailable(timeout: longTimeout) { _ in 7 }
             try await untilChildren(of: lock, count: 2)
             await lease.release()
             #expect(try await next == 7)
@@ -26,14 +27,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// What the body throws is the body's, whatever it is.
-    @Test func aBodyMayRunOutOfTimeItself() async throws {
+    /// An error thrown by the body propagates unchanged, even if it is a timeout.
+    @Test func timeoutThrownByBodyIsPropagated() async throws {
         try await MemoryEnsemble().with { client in
             let (outer, inner) = (try client.lock("/outer"), try client.lock("/inner"))
             let lease = try await inner.acquire()
             let error = await #expect(throws: LockError.self) {
-                try await outer.withLockIfAvailable(timeout: ample) { _ in
-                    try await inner.withLock(timeout: brief) { _ in }
+                try await outer.withLockIfAvailable(timeout: longTimeout) { _ in
+                    try await inner.withLock(timeout: shortTimeout) { _ in }
                 }
             }
             if case .timedOut(inner.path, _, _) = error {} else { Issue.record("\(error as Any)") }
@@ -41,7 +42,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatMakesNoSenseIsRefused() async throws {
+    @Test func negativeTimeoutIsRejected() async throws {
         try await MemoryEnsemble().with { client in
             let error = await #expect(throws: LockError.self) {
                 try await client.lock("/lock").tryAcquire(timeout: .seconds(-1))
@@ -50,72 +51,76 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aReentrantLockJoinsTheLeaseAround() async throws {
+    @Test func reentrantLockJoinsOuterLease() async throws {
         try await MemoryEnsemble().with { client in
             var options = DistributedLock.Options()
             options.isReentrant = true
             let lock = try client.lock("/lock", options: options)
             let isSame = try await lock.withLock { outer in
-                try await lock.withLockIfAvailable(timeout: ample) { $0.fencingToken == outer.fencingToken }
+                try await lock.withLockIfAvailable(timeout: longTimeout) { $0.fencingToken == outer.fencingToken }
             }
             #expect(isSame == true)
         }
     }
 
-    @Test func reentrantReadersAndPermitsJoinToo() async throws {
+    @Test func reentrantWriteLockAndSemaphoreJoinOuterLease() async throws {
         try await MemoryEnsemble().with { client in
             var options = DistributedLock.Options()
             options.isReentrant = true
             let lock = try client.readWriteLock("/lock", options: options)
             let isSameWriter = try await lock.writeLock.withLock { outer in
-                try await lock.writeLock.withLockIfAvailable(timeout: ample) { $0.fencingToken == outer.fencingToken }
+                try await lock.writeLock.withLockIfAvailable(timeout: longTimeout) {
+                    $0.fencingToken == outer.fencingToken
+                }
             }
             #expect(isSameWriter == true)
             let semaphore = try client.semaphore("/permits", permits: 1, options: options)
             let isSamePermit = try await semaphore.withPermits { outer in
-                try await semaphore.withPermitsIfAvailable(timeout: ample) { $0.fencingToken == outer.fencingToken }
+                try await semaphore.withPermitsIfAvailable(timeout: longTimeout) {
+                    $0.fencingToken == outer.fencingToken
+                }
             }
             #expect(isSamePermit == true)
         }
     }
 
-    @Test func readersAndWriters() async throws {
+    @Test func readWriteLockReturnsNilOnTimeout() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.readWriteLock("/lock")
-            let reader = try #require(try await lock.readLock.tryAcquire(timeout: ample))
-            #expect(try await lock.readLock.withLockIfAvailable(timeout: ample) { _ in 7 } == 7)
-            #expect(try await lock.writeLock.tryAcquire(timeout: brief) == nil)
-            #expect(try await lock.writeLock.withLockIfAvailable(timeout: brief) { _ in 7 } == nil)
+            let reader = try #require(try await lock.readLock.tryAcquire(timeout: longTimeout))
+            #expect(try await lock.readLock.withLockIfAvailable(timeout: longTimeout) { _ in 7 } == 7)
+            #expect(try await lock.writeLock.tryAcquire(timeout: shortTimeout) == nil)
+            #expect(try await lock.writeLock.withLockIfAvailable(timeout: shortTimeout) { _ in 7 } == nil)
             await reader.release()
         }
     }
 
-    @Test func permits() async throws {
+    @Test func semaphoreReturnsNilOnTimeout() async throws {
         try await MemoryEnsemble().with { client in
             let semaphore = try client.semaphore("/permits", permits: 3)
-            let two = try #require(try await semaphore.tryAcquire(permits: 2, timeout: ample))
-            #expect(try await semaphore.tryAcquire(permits: 2, timeout: brief) == nil)
-            #expect(try await semaphore.withPermitsIfAvailable(2, timeout: brief) { _ in 7 } == nil)
-            #expect(try await semaphore.withPermitsIfAvailable(timeout: ample) { _ in 7 } == 7)
+            let two = try #require(try await semaphore.tryAcquire(permits: 2, timeout: longTimeout))
+            #expect(try await semaphore.tryAcquire(permits: 2, timeout: shortTimeout) == nil)
+            #expect(try await semaphore.withPermitsIfAvailable(2, timeout: shortTimeout) { _ in 7 } == nil)
+            #expect(try await semaphore.withPermitsIfAvailable(timeout: longTimeout) { _ in 7 } == 7)
             await two.release()
         }
     }
 
-    @Test func severalLocksAndStripes() async throws {
+    @Test func multiLockAndStripedLockReturnNilOnTimeout() async throws {
         try await MemoryEnsemble().with { client in
             let locks = try client.multiLock(["/a", "/b"])
             let lease = try await client.lock("/b").acquire()
-            #expect(try await locks.tryAcquire(timeout: brief) == nil)
-            #expect(try await locks.withLocksIfAvailable(timeout: brief) { _ in 7 } == nil)
+            #expect(try await locks.tryAcquire(timeout: shortTimeout) == nil)
+            #expect(try await locks.withLocksIfAvailable(timeout: shortTimeout) { _ in 7 } == nil)
             await lease.release()
-            #expect(try await locks.withLocksIfAvailable(timeout: ample) { _ in 7 } == 7)
+            #expect(try await locks.withLocksIfAvailable(timeout: longTimeout) { _ in 7 } == 7)
 
             let orders = try client.stripedLock("/orders", stripes: 8)
-            let order = try #require(try await orders.tryAcquire(["4711"], timeout: ample))
-            #expect(try await orders.withLockIfAvailable("4711", timeout: brief) { _ in 7 } == nil)
-            #expect(try await orders.withLocksIfAvailable(["4711"], timeout: brief) { _ in 7 } == nil)
+            let order = try #require(try await orders.tryAcquire(["4711"], timeout: longTimeout))
+            #expect(try await orders.withLockIfAvailable("4711", timeout: shortTimeout) { _ in 7 } == nil)
+            #expect(try await orders.withLocksIfAvailable(["4711"], timeout: shortTimeout) { _ in 7 } == nil)
             await order.release()
-            #expect(try await orders.withLockIfAvailable("4711", timeout: ample) { _ in 7 } == 7)
+            #expect(try await orders.withLockIfAvailable("4711", timeout: longTimeout) { _ in 7 } == 7)
         }
     }
 }

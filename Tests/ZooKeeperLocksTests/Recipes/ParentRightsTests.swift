@@ -4,12 +4,13 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// What is made above a path is for everybody, and what a client begins in stays.
+/// Tests the znodes that recipes create implicitly: parent znodes get an open ACL, and a recreated chroot is
+/// persistent.
 @Suite(.light) struct ParentRightsTests {
     struct Recipe: Sendable, CustomTestStringConvertible {
         var testDescription: String
-        /// What has to belong to the recipe's user alone.
-        var own: [String] = ["/new/a"]
+        /// The paths that must get the ACL passed to the recipe.
+        var privatePaths: [String] = ["/new/a"]
         var use: @Sendable (ZooKeeperClient, [ACL]) async throws -> Void
     }
 
@@ -27,13 +28,13 @@ import ZooKeeperTestKit
         Recipe(testDescription: "semaphore") {
             try await $0.semaphore("/new/a", permits: 2, options: options($1)).withPermits { _ in }
         },
-        Recipe(testDescription: "semaphore of another number") {
+        Recipe(testDescription: "semaphore with a changed permit count") {
             try await $0.semaphore("/new/a", permits: 2, replacing: 3, options: options($1)).withPermits { _ in }
         },
-        Recipe(testDescription: "multi-lock", own: ["/new/a", "/new/b"]) {
+        Recipe(testDescription: "multi-lock", privatePaths: ["/new/a", "/new/b"]) {
             try await $0.multiLock(["/new/a", "/new/b"], options: options($1)).withLocks { _ in }
         },
-        Recipe(testDescription: "striped lock", own: ["/new/a", "/new/a/stripe-00000"]) {
+        Recipe(testDescription: "striped lock", privatePaths: ["/new/a", "/new/a/stripe-00000"]) {
             try await $0.stripedLock("/new/a", stripes: 1, options: options($1)).withLock("key") { _ in }
         },
         Recipe(testDescription: "election") { client, acl in
@@ -41,12 +42,12 @@ import ZooKeeperTestKit
             options.acl = acl
             try await client.election("/new/a", options: options).withLeadership { _ in }
         },
-        Recipe(testDescription: "claims", own: ["/new/a", "/new/a/claims", "/new/a/attempts"]) { client, acl in
+        Recipe(testDescription: "claims", privatePaths: ["/new/a", "/new/a/claims", "/new/a/attempts"]) { client, acl in
             var options = BatchClaim.Options()
             options.acl = acl
             await (try await client.batchClaim("/new/a", options: options).claim(["one"], upTo: 1)).release()
         },
-        Recipe(testDescription: "run once", own: ["/new/a", "/new/a/lock", "/new/a/result"]) { client, acl in
+        Recipe(testDescription: "run once", privatePaths: ["/new/a", "/new/a/lock", "/new/a/result"]) { client, acl in
             var options = RunOnce.Options()
             options.acl = acl
             let value = try await client.runOnce("/new/a", options: options).value { _ in [7] }
@@ -56,21 +57,21 @@ import ZooKeeperTestKit
         Recipe(testDescription: "createIfMissing") { try await $0.createIfMissing(NodePath("/new/a"), acl: $1) },
     ]
 
-    @Test(arguments: recipes) func aPrivatePathLeavesWhatIsAboveToEverybody(recipe: Recipe) async throws {
+    @Test(arguments: recipes) func privatePathGetsParentsWithOpenACL(recipe: Recipe) async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.credentials = [.digest(user: "ann", password: "a")]
         try await ensemble.with(configuration) { ann in
             try await recipe.use(ann, [.creator])
             #expect(try await ann.acl(of: NodePath("/new")).acl == [.open])
-            for path in recipe.own {
+            for path in recipe.privatePaths {
                 #expect(try await ann.acl(of: NodePath(path)).acl == [.digest(user: "ann", password: "a")], "\(path)")
             }
         }
         try await ensemble.with { try await $0.lock("/new/c").withLock { _ in } }
     }
 
-    @Test func aPasswordInPlaceOfItsHashIsRefusedBeforeAnythingIsMade() async throws {
+    @Test func digestACLWithPlainPasswordIsRejectedBeforeCreatingZnodes() async throws {
         try await MemoryEnsemble().with { client in
             for recipe in Self.recipes {
                 let error = await #expect(throws: (any Error).self, "\(recipe.testDescription)") {
@@ -86,10 +87,11 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The path would stay, and keep the corrected program out, too.
-    @Test func rightsThatShutEverybodyOutAreRefusedBeforeAnythingIsMade() async throws {
+    /// The path would keep its unusable ACL and lock out the application even after its configuration was corrected.
+    @Test func aclWithoutCreatePermissionIsRejectedBeforeCreatingZnodes() async throws {
         try await MemoryEnsemble().with { client in
-            // Znodes that somebody makes by themselves need not let anybody in.
+            // Skip `ensureExists` and `createIfMissing`: a znode that the caller creates explicitly may have any
+            // permissions.
             for recipe in Self.recipes.dropLast(2) {
                 let error = await #expect(throws: LockError.self, "\(recipe.testDescription)") {
                     try await recipe.use(client, [.readable, ACL(.write, scheme: "world", id: "anyone")])
@@ -99,7 +101,8 @@ import ZooKeeperTestKit
             }
             let made = try await client.exists(NodePath("/new"))
             #expect(made == nil)
-            // Where somebody else has made the path, its own znode needs no such rights.
+            // If the lock's path already exists, the ACL applies only to the contender's znode, which does not need the
+            // `create` permission.
             try await client.create(NodePath("/made"))
             var options = DistributedLock.Options()
             options.acl = [.readable]
@@ -107,7 +110,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aComputedDigestLetsItsUserInAndNobodyElse() async throws {
+    @Test func digestACLAdmitsOnlyAuthenticatedUser() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             try await client.create(NodePath("/shop"), acl: [.digest(user: "shop", password: "secret")])
@@ -117,8 +120,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A container would go with the last of its locks, and nobody could begin there any more.
-    @Test func theRootOfAClientIsMadeToStay() async throws {
+    /// A container znode would be deleted along with its last lock, after which no client could connect with that
+    /// chroot.
+    @Test func deletedChrootIsRecreatedAsPersistent() async throws {
         let ensemble = MemoryEnsemble(containerCheckInterval: .milliseconds(50))
         var configuration = MemoryEnsemble.configuration
         configuration.servers = "memory:2181/app"
@@ -130,11 +134,11 @@ import ZooKeeperTestKit
                 { try await $0.lock("/jobs").withLock { _ in } },
                 { try await $0.ensureExists(NodePath("/jobs")) },
             ] as [@Sendable (ZooKeeperClient) async throws -> Void] {
-                // Whoever made it may have made it as a container.
+                // Simulate the deletion of a chroot that was originally created as a container.
                 try await outside.delete(root)
                 try await make(inside)
                 let stat = try #require(try await outside.exists(root))
-                #expect(stat.ephemeralOwner == 0, "not persistent")
+                #expect(stat.ephemeralOwner == 0, "the chroot should be persistent")
                 try await inside.deleteIfExists(NodePath("/jobs"))
             }
             try await outside.delete(root)

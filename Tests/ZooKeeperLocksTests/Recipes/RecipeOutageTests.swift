@@ -5,9 +5,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Outages that last longer than a request may take: whoever has time to wait lives through them, whatever the recipe.
+/// Tests outages that last longer than the request timeout. Every recipe must survive them as long as the caller's own
+/// timeout has not elapsed.
 @Suite(.light) struct RecipeOutageTests {
-    /// With sessions that outlast the outages, however late the test is to end one.
+    /// Returns an ensemble that allows sessions long enough to outlast an outage, even if the test is slow to
+    /// reconnect.
     private static func ensemble() -> MemoryEnsemble { MemoryEnsemble(tickTime: .seconds(5)) }
 
     private static let configuration = {
@@ -64,23 +66,24 @@ import ZooKeeperTestKit
             #expect(result == [1])
         },
         Recipe(testDescription: "batch claim") { client, timeout in
-            // Without a timeout of its own it has that of a request.
+            // Without an explicit timeout, a claim would use the request timeout.
             let batch = try await client.batchClaim("/a").claim(["x"], upTo: 1, timeout: timeout ?? .seconds(60))
             #expect(batch.count == 1)
             await batch.release()
         },
     ]
 
-    /// By requests that wait for an answer in vain.
+    /// Prolongs the outage until three consecutive requests have timed out.
     private func letRequestsTimeOut(_ client: ZooKeeperClient) async {
         for _ in 0..<3 { await expect(.requestTimedOut) { try await client.exists(.root) } }
     }
 
-    /// Asks until there is an answer. On a busy machine it may take longer than a request may here.
-    private func answered<R>(_ question: () async throws(ZooKeeperError) -> R) async throws -> R {
+    /// Retries `request` until it does not time out. On a busy machine, a response can take longer than this suite's
+    /// short request timeout.
+    private func retryingTimeouts<R>(_ request: () async throws(ZooKeeperError) -> R) async throws -> R {
         while true {
             do throws(ZooKeeperError) {
-                return try await question()
+                return try await request()
             } catch {
                 guard error.code == .requestTimedOut else { throw error }
             }
@@ -88,10 +91,10 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: recipes, [nil, .seconds(60)] as [Duration?])
-    func whoHasTimeWaitsUntilTheServersAreBack(recipe: Recipe, timeout: Duration?) async throws {
+    func recipeWaitsOutOutageWithinItsTimeout(recipe: Recipe, timeout: Duration?) async throws {
         let ensemble = Self.ensemble()
         try await ensemble.with(Self.configuration) { client in
-            // With and without a path that is there.
+            // The recipe's path is missing in the first round and exists in the second.
             for _ in 0..<2 {
                 try await ensemble.disconnect(client)
                 async let use: Void = recipe.use(client, timeout)
@@ -102,7 +105,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aResultIsPublishedWhenTheServersAreBack() async throws {
+    @Test func runOncePublishesResultAfterReconnecting() async throws {
         let ensemble = Self.ensemble()
         try await ensemble.with(Self.configuration) { client in
             let once = try client.runOnce("/once")
@@ -111,7 +114,7 @@ import ZooKeeperTestKit
                 runs.add()
                 try await ensemble.disconnect(client)
                 Task {
-                    // Longer than the publication's first requests take.
+                    // Stay disconnected until the first attempts to publish the result have timed out.
                     for _ in 0..<8 { await expect(.requestTimedOut) { try await client.exists(.root) } }
                     try await ensemble.reconnect(client)
                 }
@@ -119,23 +122,25 @@ import ZooKeeperTestKit
             }
             #expect(result == [1])
             #expect(runs.value == 1)
-            let current = try await answered { () async throws(ZooKeeperError) in try await once.current() }
+            let current = try await retryingTimeouts { () async throws(ZooKeeperError) in try await once.current() }
             #expect(current == [1])
         }
     }
 
-    @Test func whoHasNoTimeLeftIsToldSo() async throws {
+    @Test func runOnceReportsTimeoutAndCancellationDuringOutage() async throws {
         let ensemble = Self.ensemble()
         try await ensemble.with(Self.configuration) { client in
             let once = try client.runOnce("/once")
             try await ensemble.disconnect(client)
-            let late = await #expect(throws: LockError.self) {
+            let timeoutError = await #expect(throws: LockError.self) {
                 try await once.value(timeout: .milliseconds(250)) { _ in [1] }
             }
-            if case .timedOut = late {} else { Issue.record("\(late as Any)") }
-            // Whoever waits for nobody waits for one answer.
-            let refused = await #expect(throws: LockError.self) { try await once.value(timeout: .zero) { _ in [1] } }
-            #expect(refused?.session?.code == .requestTimedOut)
+            if case .timedOut = timeoutError {} else { Issue.record("\(timeoutError as Any)") }
+            // With a zero timeout, the call waits for a single response and does not retry.
+            let requestError = await #expect(throws: LockError.self) {
+                try await once.value(timeout: .zero) { _ in [1] }
+            }
+            #expect(requestError?.session?.code == .requestTimedOut)
             let waiting = Task { try await once.value { _ in [1] } }
             waiting.cancel()
             let cancelled = await #expect(throws: LockError.self) { try await waiting.value }
@@ -144,7 +149,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anInvalidationWhoseAnswerIsLostIsMadeAgain() async throws {
+    @Test func invalidationIsRetriedAfterLostResponse() async throws {
         let ensemble = Self.ensemble()
         try await ensemble.with { client in
             let once = try client.runOnce("/once")

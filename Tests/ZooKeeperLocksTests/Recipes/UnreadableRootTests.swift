@@ -4,14 +4,15 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Whoever may not read the root of an ensemble, or that of its own connect string, may do all else that it has the right to.
+/// Tests that a client without the `read` permission on the ensemble's root, or on its chroot, can still do everything
+/// else that the ACLs allow.
 @Suite(.light) struct UnreadableRootTests {
     @Test(arguments: ["memory:2181", "memory:2181/app"], [false, true])
     func clientsConnectAndTakeLocks(servers: String, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
-        var ofAnn = MemoryEnsemble.configuration
-        ofAnn.credentials = [.digest(user: "ann", password: "secret")]
-        try await ensemble.with(ofAnn) { ann in
+        var annConfiguration = MemoryEnsemble.configuration
+        annConfiguration.credentials = [.digest(user: "ann", password: "secret")]
+        try await ensemble.with(annConfiguration) { ann in
             let root = try NodePath(servers == "memory:2181" ? "/" : "/app")
             try await ann.ensureExists(root)
             try await ann.create(root.appending("open"))
@@ -24,7 +25,7 @@ import ZooKeeperTestKit
             await expect(.notAuthorized) { try await client.children(.root) }
             let lock = try client.lock("/open/lock")
             try await lock.withLock { try await $0.proveHeld() }
-            // The next session has to be believed, too.
+            // The client must also accept a replacement session without being able to read the root.
             let states = client.states
             try await ensemble.expireSession(of: client)
             _ = await first(of: states) { $0 == .expired }
@@ -33,7 +34,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [false, true]) func aRootThatIsMissingIsStillFoundMissing(existsNeedsRead: Bool) async throws {
+    @Test(arguments: [false, true]) func missingChrootIsStillDetected(existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
         var configuration = MemoryEnsemble.configuration
         configuration.servers = "memory:2181/app"

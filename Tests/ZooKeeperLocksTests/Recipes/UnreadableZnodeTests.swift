@@ -6,7 +6,8 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Services that keep their znodes to themselves, in one queue: the servers tell none of them that another's znode is gone.
+/// Tests services that share a queue but cannot read each other's znodes. The servers do not notify a client when a
+/// znode that it may not read is deleted.
 @Suite(.light) struct UnreadableZnodeTests {
     struct Recipe: Sendable, CustomTestStringConvertible {
         var testDescription: String
@@ -46,28 +47,28 @@ import ZooKeeperTestKit
         return try await ensemble.connect(configuration)
     }
 
-    private static let secretive: DistributedLock.Options = {
+    private static let creatorOnly: DistributedLock.Options = {
         var options = DistributedLock.Options()
         options.acl = [.creator]
         return options
     }()
 
     @Test(arguments: recipes, [false, true])
-    func everybodyIsServedInOrder(recipe: Recipe, existsNeedsRead: Bool) async throws {
+    func contendersAcquireInOrder(recipe: Recipe, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
         var clients: [ZooKeeperClient] = []
         for user in ["ann", "bob", "cid", "dan"] { clients.append(try await client(user, of: ensemble)) }
         let path = try NodePath(recipe.path)
-        // The paths are open to everybody.
+        // Create the parent paths with an open ACL first.
         await (try await recipe.acquire(clients[0], DistributedLock.Options())).release()
         let order = Recorder<Int>()
-        // The sessions go on all the while: nobody is helped by their end.
+        // All sessions stay alive throughout, so no waiter can be unblocked by a session ending.
         try await within(.seconds(20)) { [clients] in
-            let held = try await recipe.acquire(clients[0], Self.secretive)
+            let held = try await recipe.acquire(clients[0], Self.creatorOnly)
             try await withThrowingTaskGroup { group in
                 for (number, client) in clients.enumerated().dropFirst() {
                     group.addTask {
-                        let lease = try await recipe.acquire(client, Self.secretive)
+                        let lease = try await recipe.acquire(client, Self.creatorOnly)
                         order.append(number)
                         await lease.release()
                     }
@@ -83,8 +84,9 @@ import ZooKeeperTestKit
         for client in clients { await client.close() }
     }
 
-    /// One who waits has done nothing wrong when another task of the process presents a credential that is refused.
-    @Test(arguments: recipes) func whoWaitsGoesOnAfterARefusedCredential(recipe: Recipe) async throws {
+    /// A waiter must not fail just because another task in the same process submits a credential that the server
+    /// rejects.
+    @Test(arguments: recipes) func waiterSurvivesRejectedCredential(recipe: Recipe) async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(100))
         var configuration = MemoryEnsemble.configuration
         configuration.sessionTimeout = .seconds(1)
@@ -94,7 +96,7 @@ import ZooKeeperTestKit
             let waiter = Task { try await recipe.acquire(client, DistributedLock.Options()) }
             let path = try NodePath(recipe.path)
             try await untilChildren(of: path, holder, count: 2)
-            // It waits once it has seen who is ahead.
+            // The contender is waiting once it has set a watch on its predecessor.
             let session = try #require(client.keeper.currentSession)
             while session.core.withLock({ $0.watches.subscribers == 0 }), !Task.isCancelled { await Task.yield() }
             await expect(.authenticationFailed) {
@@ -106,14 +108,14 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Its own znode would be in the way of the next.
-    @Test func whoMayNotDeleteIsToldSoTheSecondTime() async throws {
+    /// The znode that the client could not delete on release would block its next acquisition.
+    @Test func missingDeletePermissionIsReportedOnNextAcquire() async throws {
         let ensemble = MemoryEnsemble()
         let admin = try await client("ann", of: ensemble)
-        let everybody = ACL([.read, .create], scheme: "world", id: "anyone")
-        for path in ["/jobs", "/other"] { try await admin.create(NodePath(path), acl: [.creator, everybody]) }
+        let anyone = ACL([.read, .create], scheme: "world", id: "anyone")
+        for path in ["/jobs", "/other"] { try await admin.create(NodePath(path), acl: [.creator, anyone]) }
         var options = DistributedLock.Options()
-        options.acl = [.creator, everybody]
+        options.acl = [.creator, anyone]
         try await admin.semaphore("/exports", permits: 2, options: options).withPermits { _ in }
         try await ensemble.with { client in
             try await within(.seconds(20)) {
@@ -122,13 +124,13 @@ import ZooKeeperTestKit
                 #expect(error?.session?.code == .notAuthorized)
                 #expect("\(error as Any)".contains("'delete' on /jobs"))
                 await #expect(throws: LockError.self) { try await client.multiLock(["/other", "/jobs"]).acquire() }
-                // Where nobody waits for readers, nothing is in the way.
+                // Leftover reader znodes do not block other readers.
                 for _ in 0..<2 { try await client.readWriteLock("/other").readLock.withLock { _ in } }
                 await #expect(throws: LockError.self) { try await client.readWriteLock("/other").writeLock.acquire() }
                 let exports = try client.semaphore("/exports", permits: 2)
                 for _ in 0..<2 { await (try await exports.acquire()).release() }
                 await #expect(throws: LockError.self) { try await exports.acquire() }
-                // Somebody else clears up.
+                // An administrator deletes the leftover znodes.
                 let jobs = try NodePath("/jobs")
                 for name in try await admin.children(jobs) { try await admin.delete(jobs.appending(name)) }
                 await (try await client.lock("/jobs").acquire()).release()
@@ -137,19 +139,22 @@ import ZooKeeperTestKit
         await admin.close()
     }
 
-    /// Behind two whose znodes may not be read, of whom one gives up, and the other turns from a writer into a reader.
-    @Test func aReaderIsLetInByADowngrade() async throws {
+    /// The reader is queued behind two writers whose znodes it cannot read. One writer stops waiting, and the other
+    /// downgrades to a read lock.
+    @Test func downgradeOfUnreadableWriterUnblocksReader() async throws {
         let ensemble = MemoryEnsemble()
         let (ann, bob) = (try await client("ann", of: ensemble), try await client("bob", of: ensemble))
-        try await ensemble.with { nobody in
-            await (try await nobody.readWriteLock("/table").writeLock.acquire()).release()
+        try await ensemble.with { anonymous in
+            await (try await anonymous.readWriteLock("/table").writeLock.acquire()).release()
             try await within(.seconds(20)) {
                 let path = try NodePath("/table")
-                let lease = try await ann.readWriteLock("/table", options: Self.secretive).writeLock.acquire()
-                let second = Task { try await bob.readWriteLock("/table", options: Self.secretive).writeLock.acquire() }
-                try await untilChildren(of: path, nobody, count: 2)
-                async let reader = nobody.readWriteLock("/table").readLock.acquire()
-                try await untilChildren(of: path, nobody, count: 3)
+                let lease = try await ann.readWriteLock("/table", options: Self.creatorOnly).writeLock.acquire()
+                let second = Task {
+                    try await bob.readWriteLock("/table", options: Self.creatorOnly).writeLock.acquire()
+                }
+                try await untilChildren(of: path, anonymous, count: 2)
+                async let reader = anonymous.readWriteLock("/table").readLock.acquire()
+                try await untilChildren(of: path, anonymous, count: 3)
                 second.cancel()
                 await #expect(throws: LockError.cancelled(path)) { try await second.value }
                 try await lease.downgrade()
@@ -170,14 +175,14 @@ import ZooKeeperTestKit
         let ann = try await client("ann", of: ensemble)
         try await ensemble.with { admin in
             try await admin.create(NodePath("/jobs"))
-            let lease = try await ann.lock("/jobs", options: Self.secretive).acquire()
+            let lease = try await ann.lock("/jobs", options: Self.creatorOnly).acquire()
             try await body(admin, lease)
         }
         await ann.close()
     }
 
-    /// The right to delete on the lock's path is enough to take it away.
-    @Test(arguments: [false, true]) func whoMayNotReadAHolderCanBreakIt(existsNeedsRead: Bool) async throws {
+    /// The `delete` permission on the lock's path is enough to break the lock.
+    @Test(arguments: [false, true]) func unreadableHolderCanBeBroken(existsNeedsRead: Bool) async throws {
         try await withHolder(existsNeedsRead: existsNeedsRead) { admin, lease in
             var events = lease.events.makeAsyncIterator()
             let holder = try #require(try await admin.queue(of: NodePath("/jobs")).holder)
@@ -188,8 +193,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// No token names a contender that may not be read: there may be several, and another one may hold by then.
-    @Test func nobodyIsBrokenByATokenThatIsNotKnown() async throws {
+    /// An unreadable contender has no known token, so it cannot be broken by token. Several contenders may be
+    /// unreadable, and a different one may hold the lock by then.
+    @Test func breakByUnknownTokenThrowsNoContender() async throws {
         try await withHolder(existsNeedsRead: true) { admin, lease in
             let lock = try admin.lock("/jobs")
             let entry = try #require(try await admin.queue(of: lock.path).holder)
@@ -204,7 +210,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoMayNotBeReadHasTimeToGoByItself() async throws {
+    @Test func waitForRemovalDetectsReleaseByUnreadableHolder() async throws {
         try await withHolder(existsNeedsRead: false) { admin, lease in
             let lock = try admin.lock("/jobs")
             let entry = try #require(try await admin.queue(of: lock.path).entry(with: lease.fencingToken))
@@ -215,20 +221,20 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Nor may the holder read it, so no watch tells it anything.
+    /// Even the holder cannot read its znode, so it receives no watch events for it.
     @Test(arguments: recipes, [false, true])
-    func aHolderIsToldThatAZnodeIsGoneThatNobodyMayRead(recipe: Recipe, existsNeedsRead: Bool) async throws {
+    func holderDetectsDeletionOfItsUnreadableZnode(recipe: Recipe, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
         try await ensemble.with { client in
-            // The paths are open to everybody.
+            // Create the parent paths with an open ACL first.
             await (try await recipe.acquire(client, DistributedLock.Options())).release()
             var options = DistributedLock.Options()
             options.acl = [ACL([.write, .create, .delete], scheme: "world", id: "anyone")]
             let lease = try await recipe.acquire(client, options)
-            // Beside one that can be proven.
+            // Hold a second lock in the same session, whose znode the heartbeat can check.
             let other = try await client.lock("/another").acquire()
             let events = lease.events
-            // The first proof finds out that it may not be read; the next ones do without it.
+            // The first heartbeat discovers that the znode is unreadable, and later heartbeats leave it out.
             for _ in 0..<2 {
                 let until = lease.validUntil
                 while lease.validUntil <= until { try await Task.sleep(for: .milliseconds(10)) }
@@ -242,18 +248,19 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: [false, true]) func whoLooksOnIsToldOfTheNextLeader(existsNeedsRead: Bool) async throws {
+    @Test(arguments: [false, true]) func observerIsNotifiedOfUnreadableLeaderChanges(existsNeedsRead: Bool) async throws
+    {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)
         let (ann, bob) = (try await client("ann", of: ensemble), try await client("bob", of: ensemble))
-        try await ensemble.with { nobody in
+        try await ensemble.with { anonymous in
             var options = LeaderElection.Options()
             options.acl = [.creator]
-            try await nobody.create(NodePath("/office"))
+            try await anonymous.create(NodePath("/office"))
             let first = try await ann.election("/office", options: options).campaign()
             let second = Task { [options] in try await bob.election("/office", options: options).campaign() }
-            try await untilChildren(of: NodePath("/office"), nobody, count: 2)
+            try await untilChildren(of: NodePath("/office"), anonymous, count: 2)
             try await within(.seconds(20)) {
-                var leaders = try nobody.election("/office").leaders.makeAsyncIterator()
+                var leaders = try anonymous.election("/office").leaders.makeAsyncIterator()
                 #expect(try await leaders.next()??.node == first.node)
                 await first.release()
                 let lease = try await second.value

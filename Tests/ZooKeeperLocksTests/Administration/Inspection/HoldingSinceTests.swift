@@ -16,26 +16,26 @@ import ZooKeeper
 
     private func record(_ sequence: Int32) -> ParentData { .ours(lastHead: ContenderName(Harness.other(sequence))) }
 
-    @Test func oneThatNobodyHasLeftOrFollowedHeldFromTheBeginning() throws {
+    @Test func usesCreationTimeIfQueueIsUnchangedSinceHolderJoined() throws {
         #expect(try moment(7, czxid: 50, pzxid: 50) == 1000)
     }
 
-    @Test func theFirstOneEverHeldFromTheBeginning() throws {
+    @Test func usesCreationTimeForSequenceNumberZero() throws {
         #expect(try moment(0) == 1000)
     }
 
-    @Test func oneThatCameRightAfterTheLastHolderHoldsSinceThatOnesRelease() throws {
+    @Test func directSuccessorUsesLaterOfPreviousReleaseAndCreationTime() throws {
         #expect(try moment(7, record: record(6)) == 2000)
-        // It came when that one had gone.
+        // The holder joined the queue after the previous holder had released the lock.
         #expect(try moment(7, mzxid: 40, record: record(6)) == 1000)
         #expect(try moment(.min, record: record(.max)) == 2000)
     }
 
-    @Test func whateverElseIsNotKnown() throws {
+    @Test func returnsNilInAllOtherCases() throws {
         #expect(try moment(7) == nil)
         #expect(try moment(7, record: .foreign) == nil)
         #expect(try moment(7, record: .ours(lastHead: nil)) == nil)
-        // Somebody was in between, and left at some time.
+        // Another contender was queued between the two and left at an unknown time.
         #expect(try moment(8, record: record(6)) == nil)
         #expect(try moment(7, record: record(7)) == nil)
     }

@@ -21,11 +21,11 @@ import ZooKeeper
             ("7f3c0a52111122223333444455556666__rlock__0000000012", .kazoo),
             ("_c_7f3c0a52-1111-2222-3333-444455556666-permits-3-0000000012", .curator),
         ] as [(String, QueueEntry.Naming)])
-    func namesTellTheLibrary(name: String, naming: QueueEntry.Naming) throws {
+    func znodeNameIdentifiesClientLibrary(name: String, naming: QueueEntry.Naming) throws {
         #expect(try entry(name, data: nil).naming == naming)
     }
 
-    @Test func aRecordIsRead() throws {
+    @Test func parsesOwnerRecordAndStat() throws {
         let owner = Owner(host: "web1", pid: 12, label: "import", entered: 5)
         let entry = try entry(Self.name, data: owner.data)
         #expect(entry.owner == owner)
@@ -35,7 +35,7 @@ import ZooKeeper
         #expect(entry.description == "web1:12 (import)")
     }
 
-    @Test func otherTextIsShownUnlessItIsDangerousOrLong() throws {
+    @Test func plainTextBecomesIdentifierUnlessUnprintableOrTooLong() throws {
         #expect(try entry(Self.name, data: Array("host-7".utf8)).identifier == "host-7")
         #expect(try entry(Self.name, data: [0x1B, 0x5B]).identifier == nil)
         #expect(try entry(Self.name, data: [0xFF]).identifier == nil)
@@ -43,7 +43,7 @@ import ZooKeeper
         #expect(try entry(Self.name, data: []).description == Self.name)
     }
 
-    @Test func namesAreOrderedByNumberAndOthersAreKeptApart() {
+    @Test func sortsContendersBySequenceAndListsOtherChildrenSeparately() {
         let names = QueueNames([
             "_c_11111111111122223333444455556666-lock--2147483640", "zz",
             "_c_00000000111122223333444455556666-lock--2147483648",

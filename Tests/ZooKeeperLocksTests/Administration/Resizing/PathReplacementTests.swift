@@ -5,28 +5,29 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Whoever replaces a path has to hold all of it until the very transaction.
+/// Tests that replace a path to change its permit or stripe count. The client that does so must hold all permits or
+/// stripes until its transaction commits.
 @Suite(.light) struct PathReplacementTests {
-    @Test func whoHasLostItsPlaceTouchesNobodyElses() async throws {
+    @Test func replacementWithLostLeaseLeavesOtherHoldersIntact() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             try await ensemble.with { client in
                 let semaphore = try client.semaphore("/s", permits: 2)
                 let lease = try await semaphore.acquire(permits: 2)
                 try await other.delete(lease.node)
-                let theirs = try await other.semaphore("/s", permits: 2).acquire()
+                let otherLease = try await other.semaphore("/s", permits: 2).acquire()
                 let replacement = PathReplacement(
                     path: semaphore.path, client: client, data: ParentData.semaphore(3), lease: lease)
                 let error = await #expect(throws: LockError.self) { try await replacement.run(by: nil) }
                 #expect(error == .lost(semaphore.path, .nodeDeleted, token: lease.fencingToken))
-                try await theirs.proveHeld()
-                await theirs.release()
+                try await otherLease.proveHeld()
+                await otherLease.release()
                 await lease.release()
             }
         }
     }
 
-    @Test func childrenThatAreNoContendersAreNamedAndKept() async throws {
+    @Test func nonContenderChildFailsResizeAndIsNamedInError() async throws {
         try await MemoryEnsemble().with { client in
             try await client.semaphore("/s", permits: 2).withPermits { _ in }
             try await client.create(NodePath("/s/notes"))
@@ -37,8 +38,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Stripes that nobody has used yet are made for the change.
-    @Test func aChangeGivesNobodyMoreRights() async throws {
+    /// A resize creates the stripes that have not been used yet, and must give them the same restricted ACL.
+    @Test func resizeDoesNotCreateStripesWithOpenACL() async throws {
         var configuration = ZooKeeperClient.Configuration.quiet("memory:2181")
         configuration.credentials = [.digest(user: "ann", password: "secret")]
         try await MemoryEnsemble().with(configuration) { ann in
@@ -57,29 +58,31 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoWaitsForNobodyCanChangeAFreePath() async throws {
+    @Test func resizeWithZeroTimeoutSucceedsOnIdlePath() async throws {
         try await MemoryEnsemble().with { client in
             for permits in 1...3 { try await client.changePermits(of: "/s", to: permits, timeout: .zero) }
             #expect(ParentData(try await client.get(NodePath("/s")).data).permits == 3)
         }
     }
 
-    /// Whoever sets permits aside has read the number, and writes it back with the version that it has read.
-    @Test func whoHasReadTheFormerNumberCannotWriteItBack() async throws {
+    /// A client that reserves permits reads the permit count and writes it back conditionally on the version it read,
+    /// so the replaced path must never reuse a version.
+    @Test func conditionalWriteOfStalePermitCountFailsAfterResize() async throws {
         try await MemoryEnsemble().with { client in
             let path = try NodePath("/s")
             try await client.changePermits(of: path.string, to: 2)
             for permits in 3...5 {
-                let (former, stat) = try await client.get(path)
+                let (previous, stat) = try await client.get(path)
                 try await client.changePermits(of: path.string, to: permits)
-                await expect(.badVersion) { try await client.set(path, data: former, version: stat.version) }
+                await expect(.badVersion) { try await client.set(path, data: previous, version: stat.version) }
                 #expect(ParentData(try await client.get(path).data).permits == permits)
             }
         }
     }
 
-    /// The number may be there already, with permits of an abandoned update set aside.
-    @Test func whatWasThereAlreadyIsNotTakenForDone() async throws {
+    /// The path may already store the target count while an abandoned rollout still has permits reserved. A matching
+    /// count therefore does not show that the transaction committed.
+    @Test func preexistingPermitCountIsNotMistakenForCommittedReplacement() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let old = try client.semaphore("/s", permits: 3)
@@ -90,7 +93,7 @@ import ZooKeeperTestKit
             ).acquire(timeout: nil, onPosition: nil, file: #fileID, line: #line)
             let replacement = PathReplacement(
                 path: old.path, client: client, data: ParentData.semaphore(3), lease: lease)
-            // The lease goes with its session, and nothing was written.
+            // Expiring the session ends the lease before anything has been written.
             try await ensemble.expireSession(of: client)
             let loss = ZooKeeperError(.connectionLost, operation: "commit", path: old.path)
             #expect(try await !replacement.isDone(after: loss, by: nil))

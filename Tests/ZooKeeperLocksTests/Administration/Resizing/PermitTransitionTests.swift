@@ -6,15 +6,17 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Programs of two versions that know different numbers of permits, at the same time, and the change from one to the other.
+/// Tests a rolling change of a semaphore's permit count, during which the old and new versions of an application run
+/// side by side with different counts.
 @Suite(.light) struct PermitTransitionTests {
     enum Side: Hashable, Sendable { case old, new }
 
-    /// Who holds how many permits: whoever is of a side never sees more than that side allows.
-    final class Judge: Sendable {
+    /// Tracks the permits that each version holds, and checks that the total never exceeds the limit of any version
+    /// that currently holds a permit.
+    final class PermitChecker: Sendable {
         private struct State {
             var held: [Side: Int] = [.old: 0, .new: 0]
-            var most: [Set<Side>: Int] = [:]
+            var peak: [Set<Side>: Int] = [:]
             var awaited: [(sides: Set<Side>, count: Int, promise: Promise<Void>)] = []
         }
 
@@ -28,55 +30,58 @@ import ZooKeeperTestKit
                 state.held[side, default: 0] += count
                 let total = state.held.values.reduce(0, +)
                 let present = Set(state.held.filter { $0.value > 0 }.keys)
-                state.most[present] = max(state.most[present] ?? 0, total)
+                state.peak[present] = max(state.peak[present] ?? 0, total)
                 let reached = state.awaited.filter { $0.sides == present && $0.count <= total }.map(\.promise)
                 return (total, present, reached)
             }
             for promise in reached { promise.resolve(()) }
-            for side in present { #expect(total <= limits[side] ?? 0, "\(total) hold together with the \(side)") }
+            for side in present {
+                #expect(total <= limits[side] ?? 0, "\(total) permits held, above the \(side) limit")
+            }
         }
 
         func leave(_ side: Side, _ count: Int) { state.withLock { $0.held[side, default: 0] -= count } }
 
-        /// Waits until so many permits are held at a time by exactly those.
-        func until(_ sides: Set<Side>, hold count: Int) async {
+        /// Waits until at least `count` permits have been held simultaneously by exactly the versions in `sides`.
+        func wait(until sides: Set<Side>, hold count: Int) async {
             let promise = Promise<Void>()
             let isReached = state.withLock { state in
                 state.awaited.append((sides, count, promise))
-                return state.most[sides] ?? 0 >= count
+                return state.peak[sides] ?? 0 >= count
             }
             if !isReached { await promise.value() }
         }
     }
 
     private static func work(
-        _ side: Side, _ semaphore: DistributedSemaphore, _ judge: Judge, while isOn: @Sendable () -> Bool
+        _ side: Side, _ semaphore: DistributedSemaphore, _ checker: PermitChecker,
+        while shouldContinue: @Sendable () -> Bool
     ) async throws {
         var round = 0
-        while isOn() {
+        while shouldContinue() {
             round += 1
             let count = round % 4 == 0 ? 2 : 1
             try await semaphore.withPermits(count) { _ in
-                judge.enter(side, count)
+                checker.enter(side, count)
                 for _ in 0..<round % 5 { await Task.yield() }
-                judge.leave(side, count)
+                checker.leave(side, count)
             }
         }
     }
 
     @Test(arguments: [(3, 7), (7, 3), (5, 2), (2, 5)])
-    func neverDoMoreHoldThanEitherSideAllows(old: Int, new: Int) async throws {
+    func heldPermitsNeverExceedLimitOfEitherVersion(old: Int, new: Int) async throws {
         let ensemble = MemoryEnsemble()
-        let judge = Judge(old: old, new: new)
-        let isOver = Counter()
+        let checker = PermitChecker(old: old, new: new)
+        let stopSignal = Counter()
         let path = "/exports"
         try await within(.seconds(120)) {
             try await withThrowingTaskGroup { group in
-                // Until they are refused.
-                let olds = (0..<old + 1).map { _ in
+                // The old-version workers run until the new permit count makes their requests fail.
+                let oldWorkers = (0..<old + 1).map { _ in
                     Task {
                         try await ensemble.with { client in
-                            try await Self.work(.old, try client.semaphore(path, permits: old), judge) { true }
+                            try await Self.work(.old, try client.semaphore(path, permits: old), checker) { true }
                         }
                     }
                 }
@@ -84,30 +89,30 @@ import ZooKeeperTestKit
                     group.addTask {
                         try await ensemble.with { client in
                             let semaphore = try client.semaphore(path, permits: new, replacing: old)
-                            try await Self.work(.new, semaphore, judge) { isOver.value == 0 }
+                            try await Self.work(.new, semaphore, checker) { stopSignal.value == 0 }
                         }
                     }
                 }
                 try await ensemble.with { client in
-                    await judge.until([.old, .new], hold: min(old, new))
+                    await checker.wait(until: [.old, .new], hold: min(old, new))
                     try await client.changePermits(of: path, to: new)
-                    // By the new number, and up to it.
+                    // Exactly the new number of permits is now available.
                     let semaphore = try client.semaphore(path, permits: new)
                     let all = try await semaphore.acquire(permits: new)
                     #expect(try await semaphore.tryAcquire() == nil)
                     await all.release()
-                    for old in olds {
+                    for old in oldWorkers {
                         await #expect(
                             throws: LockError.permitsDisagree(
-                                semaphore.path, expected: judge.limits[.old] ?? 0, found: new)
+                                semaphore.path, expected: checker.limits[.old] ?? 0, found: new)
                         ) {
                             try await old.value
                         }
                     }
-                    // Those that run count by it, too.
+                    // Clients that are still configured with `replacing:` also use the new count.
                     try await client.semaphore(path, permits: new, replacing: old).withPermits(new) { _ in }
-                    await judge.until([.new], hold: 1)
-                    isOver.add()
+                    await checker.wait(until: [.new], hold: 1)
+                    stopSignal.add()
                 }
                 try await group.waitForAll()
             }
@@ -120,7 +125,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anUpdateThatIsGivenUpLeavesNothingSetAside() async throws {
+    @Test func rollbackReleasesReservedPermits() async throws {
         try await MemoryEnsemble().with { client in
             let (old, new) = (
                 try client.semaphore("/s", permits: 4), try client.semaphore("/s", permits: 1, replacing: 4)
@@ -136,7 +141,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoAsksForMoreThanThereAreYetIsRefusedAndToldWhatToDo() async throws {
+    @Test func requestAboveCurrentPermitCountFailsAndSuggestsResize() async throws {
         try await MemoryEnsemble().with { client in
             let new = try client.semaphore("/s", permits: 5, replacing: 2)
             await #expect(throws: LockError.permitsDisagree(new.path, expected: 5, found: 2)) {
@@ -152,14 +157,15 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The reserve is put ahead of those who hold.
-    @Test func whoeverHoldsLongIsNotWaitedForWhereOthersHaveLeft() async throws {
+    /// The reserved permits are queued ahead of the current holders.
+    @Test func longRunningHolderDoesNotBlockNewVersionOnceOthersRelease() async throws {
         try await within(.seconds(20)) {
             try await MemoryEnsemble().with { client in
                 let old = try client.semaphore("/s", permits: 3)
                 let (first, second, last) = (try await old.acquire(), try await old.acquire(), try await old.acquire())
                 let next = Task { try await client.semaphore("/s", permits: 2, replacing: 3).acquire() }
-                // The reserve and the newcomer, who has looked at the queue by the time that somebody leaves.
+                // Wait for the reserved permits and the new contender, so that it has listed the queue before any
+                // holder releases.
                 while try await client.queue(of: old.path).entries.count < 4 { await Task.yield() }
                 await first.release()
                 await second.release()
@@ -169,8 +175,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// What is set aside stays so until the path is changed, and that waits for those who wait.
-    @Test func whoWantsWhatIsSetAsideIsRefused() async throws {
+    /// Reserved permits stay reserved until the path is resized, and a resize queues behind existing waiters. A request
+    /// that needs those permits would therefore wait indefinitely.
+    @Test func requestThatNeedsReservedPermitsIsRejected() async throws {
         try await within(.seconds(20)) {
             try await MemoryEnsemble().with { client in
                 try await client.semaphore("/s", permits: 3, replacing: 7).withPermits { _ in }
@@ -180,14 +187,14 @@ import ZooKeeperTestKit
                 #expect("\(error as Any)".contains("ask for at most 3"))
                 #expect(try await old.tryAcquire(permits: 5) == nil)
                 try await old.withPermits(3) { _ in }
-                // The update is given up.
+                // Roll back to the old permit count.
                 try await client.changePermits(of: "/s", to: 7)
                 try await old.withPermits(5) { _ in }
             }
         }
     }
 
-    @Test func aChangeThatDoesNotComeToItsTurnChangesNothing() async throws {
+    @Test func timedOutResizeLeavesSemaphoreUnchanged() async throws {
         try await MemoryEnsemble().with { client in
             let semaphore = try client.semaphore("/s", permits: 2)
             let lease = try await semaphore.acquire()

@@ -6,10 +6,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Programs of two versions that know different numbers of stripes, at the same time, and the change from one to the other.
+/// Tests a rolling change of a lock's stripe count, during which the old and new versions of an application run side by
+/// side with different counts.
 @Suite(.light) struct StripeTransitionTests {
-    /// Who holds which key.
-    final class Judge: Sendable {
+    /// Checks that no two workers hold the same key, and counts the rounds that each worker completes.
+    final class ExclusionChecker: Sendable {
         private let held = Locked<Set<String>>([])
         private let rounds = Locked<(done: [Int], awaited: [(worker: Int, count: Int, promise: Promise<Void>)])>(
             ([], []))
@@ -17,7 +18,7 @@ import ZooKeeperTestKit
         func enter(_ keys: [String]) {
             for key in keys {
                 let isFree = held.withLock { $0.insert(key).inserted }
-                #expect(isFree, "two hold \(key)")
+                #expect(isFree, "two workers hold \(key)")
             }
         }
 
@@ -33,8 +34,8 @@ import ZooKeeperTestKit
             for promise in reached { promise.resolve(()) }
         }
 
-        /// Waits until a worker has done so many rounds more.
-        func until(_ worker: Int, doesAnother count: Int) async {
+        /// Waits until `worker` has completed `count` more rounds.
+        func wait(for worker: Int, toCompleteRounds count: Int) async {
             let promise = Promise<Void>()
             rounds.withLock { rounds in
                 let done = worker < rounds.done.count ? rounds.done[worker] : 0
@@ -45,34 +46,34 @@ import ZooKeeperTestKit
     }
 
     private static func work(
-        _ worker: Int, _ lock: StripedLock, _ judge: Judge, while isOn: @Sendable () -> Bool
+        _ worker: Int, _ lock: StripedLock, _ checker: ExclusionChecker, while shouldContinue: @Sendable () -> Bool
     ) async throws {
         var round = worker
-        while isOn() {
+        while shouldContinue() {
             round += 1
             let keys = round % 3 == 0 ? ["k\(round % 7)", "k\((round + 3) % 7)"] : ["k\(round % 7)"]
             try await lock.withLocks(keys) { _ in
-                judge.enter(keys)
+                checker.enter(keys)
                 await Task.yield()
-                judge.leave(keys)
+                checker.leave(keys)
             }
-            judge.finishRound(worker)
+            checker.finishRound(worker)
         }
     }
 
     @Test(arguments: [(3, 8), (8, 3), (1, 5)])
-    func neverDoTwoHoldOneKey(old: Int, new: Int) async throws {
+    func keysStayMutuallyExclusiveDuringResize(old: Int, new: Int) async throws {
         let ensemble = MemoryEnsemble()
-        let judge = Judge()
-        let isOver = Counter()
+        let checker = ExclusionChecker()
+        let stopSignal = Counter()
         let path = "/orders"
         try await within(.seconds(120)) {
             try await withThrowingTaskGroup { group in
-                // Until they are refused.
-                let olds = (0..<3).map { worker in
+                // The old-version workers run until the new stripe count makes their requests fail.
+                let oldWorkers = (0..<3).map { worker in
                     Task {
                         try await ensemble.with { client in
-                            try await Self.work(worker, try client.stripedLock(path, stripes: old), judge) { true }
+                            try await Self.work(worker, try client.stripedLock(path, stripes: old), checker) { true }
                         }
                     }
                 }
@@ -80,19 +81,19 @@ import ZooKeeperTestKit
                     group.addTask {
                         try await ensemble.with { client in
                             let lock = try client.stripedLock(path, stripes: new, replacing: old)
-                            try await Self.work(worker, lock, judge) { isOver.value == 0 }
+                            try await Self.work(worker, lock, checker) { stopSignal.value == 0 }
                             #expect(lock.path(of: "k1").parent == lock.path)
                         }
                     }
                 }
                 try await ensemble.with { client in
-                    for worker in 0..<6 { await judge.until(worker, doesAnother: 5) }
+                    for worker in 0..<6 { await checker.wait(for: worker, toCompleteRounds: 5) }
                     try await client.changeStripes(of: path, to: new)
-                    let refusal = LockError.stripesDisagree(
+                    let mismatch = LockError.stripesDisagree(
                         try NodePath(path), expected: StripeLayout(count: old), found: StripeLayout(count: new))
-                    for old in olds { await #expect(throws: refusal) { try await old.value } }
-                    for worker in 3..<6 { await judge.until(worker, doesAnother: 5) }
-                    isOver.add()
+                    for old in oldWorkers { await #expect(throws: mismatch) { try await old.value } }
+                    for worker in 3..<6 { await checker.wait(for: worker, toCompleteRounds: 5) }
+                    stopSignal.add()
                 }
                 try await group.waitForAll()
             }
@@ -103,7 +104,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theRefusalSaysWhatToDo() async throws {
+    @Test func stripeCountMismatchErrorSuggestsResize() async throws {
         try await MemoryEnsemble().with { client in
             try await client.stripedLock("/orders", stripes: 2).withLock("a") { _ in }
             let error = await #expect(throws: LockError.self) {
@@ -115,8 +116,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The change deletes all contenders of the path, so none of them may hold.
-    @Test func aChangeWaitsForALockOnThePathItself() async throws {
+    /// A resize deletes all contenders under the path, so it must wait until none of them holds a lock.
+    @Test func resizeWaitsForLockOnParentPath() async throws {
         try await MemoryEnsemble().with { client in
             let orders = try client.stripedLock("/orders", stripes: 2)
             try await client.changeStripes(of: "/orders", to: 2)
@@ -129,7 +130,7 @@ import ZooKeeperTestKit
 
             async let change: Void = client.changeStripes(of: "/orders", to: 4)
             try await untilChildren(of: orders.path, client, count: 2)
-            // The holder can take a key while the change waits for it.
+            // The holder of the path can still lock a key while the resize is waiting.
             try await orders.withLock("a") { _ in }
             try await lease.proveHeld()
             await lease.release()
@@ -139,7 +140,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aChangeThatFailsReleasesThePath() async throws {
+    @Test func failedResizeReleasesParentPath() async throws {
         try await MemoryEnsemble().with { client in
             try await client.stripedLock("/orders", stripes: 2).withLock("a") { _ in
                 await #expect(throws: LockError.self) {

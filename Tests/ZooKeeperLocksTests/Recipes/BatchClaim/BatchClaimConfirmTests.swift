@@ -6,13 +6,15 @@ import Testing
 @testable import ZooKeeperLocks
 @testable import ZooKeeperTestKit
 
-/// A batch whose lease was nearly over when the last answer came, on servers that are too busy to extend it at once.
+/// Tests a batch whose lease has almost expired when the last response arrives, while the servers are too busy to renew
+/// it immediately.
 @Suite(.light) struct BatchClaimConfirmTests {
-    /// Keeps the next transaction of several operations back for a time, and refuses what would extend the lease after it.
+    /// Delays the next multi-operation transaction, then rejects the single-operation writes that would renew the
+    /// lease.
     private final class BusyTransport: Transport {
         struct Plan: Sendable {
             var delay: Duration?
-            var refusals: [ZooKeeperError.Code] = []
+            var errorCodes: [ZooKeeperError.Code] = []
         }
 
         let inner: MemoryTransport
@@ -35,15 +37,15 @@ import Testing
 
         func submit(_ request: Request, _ id: RequestID) -> Refusal? {
             guard case .commit(let operations) = request else { return inner.submit(request, id) }
-            let (delay, refusal) = plan.plan.withLock { plan -> (Duration?, ZooKeeperError.Code?) in
-                if operations.count == 1, plan.delay == nil, !plan.refusals.isEmpty {
-                    return (nil, plan.refusals.removeFirst())
+            let (delay, errorCode) = plan.plan.withLock { plan -> (Duration?, ZooKeeperError.Code?) in
+                if operations.count == 1, plan.delay == nil, !plan.errorCodes.isEmpty {
+                    return (nil, plan.errorCodes.removeFirst())
                 }
                 guard operations.count > 1 else { return (nil, nil) }
                 defer { plan.delay = nil }
                 return (plan.delay, nil)
             }
-            if let refusal { return Refusal(code: refusal, mayBeExecuted: false) }
+            if let errorCode { return Refusal(code: errorCode, mayBeExecuted: false) }
             guard let delay else { return inner.submit(request, id) }
             let inner = inner
             TimerThread.shared.schedule(at: .now + delay) { _ = inner.submit(request, id) }
@@ -53,7 +55,7 @@ import Testing
         func close() { inner.close() }
     }
 
-    @Test func whatPassesIsWaitedFor() async throws {
+    @Test func claimRetriesLeaseRenewalAfterTransientErrors() async throws {
         let timeout = Duration.seconds(3)
         var model = EnsembleModel.Configuration()
         model.tick = 150
@@ -64,13 +66,13 @@ import Testing
         }
         let jobs = try client.batchClaim("/jobs")
         await (try await jobs.claim(["a"], upTo: 1)).release()
-        let refusals: [ZooKeeperError.Code] = [.throttled, .sessionMoved, .notReadOnly, .connectionLost]
-        plan.plan.withLock { $0 = BusyTransport.Plan(delay: timeout * 0.9, refusals: refusals) }
+        let errorCodes: [ZooKeeperError.Code] = [.throttled, .sessionMoved, .notReadOnly, .connectionLost]
+        plan.plan.withLock { $0 = BusyTransport.Plan(delay: timeout * 0.9, errorCodes: errorCodes) }
         let batch = try await jobs.claim(["a"], upTo: 1, timeout: .seconds(30))
         #expect(batch.isHeld)
         #expect(batch.items.map(\.attempt) == [1])
-        // All were met with.
-        #expect(plan.plan.withLock { $0.refusals } == [])
+        // The claim encountered every injected error.
+        #expect(plan.plan.withLock { $0.errorCodes } == [])
         await batch.release()
         #expect(try await jobs.entries().isEmpty)
         await client.close()

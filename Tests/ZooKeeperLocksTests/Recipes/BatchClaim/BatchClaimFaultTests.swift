@@ -5,55 +5,59 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Workers that claim and release at random, while answers are lost, connections break and sessions end. The seed decides what each worker
-/// does; `BATCH_SEEDS` how many there are, `BATCH_SEED` which one.
+/// Runs workers that claim and release items at random while responses are lost, connections drop and sessions expire.
+///
+/// The seed determines action each worker does. Set `BATCH_SEEDS` to the number of seeds to run, or `BATCH_SEED` to run
+/// one specific seed.
 @Suite(.light) struct BatchClaimFaultTests {
-    /// What a worker did with an item.
-    private enum End: Hashable {
+    /// How a worker's claim on an item ended.
+    private enum Outcome: Hashable {
         case clean, unclean
-        /// It may have been released before the session ended, or not.
+        /// The item may or may not have been released before the session expired.
         case unknown
     }
 
-    private struct Turn {
+    private struct CompletedClaim {
         var item: String
         var token: Int64
         var attempt: Int
-        var end: End
+        var outcome: Outcome
 
-        init(_ item: ClaimedItem, _ end: End) {
+        init(_ item: ClaimedItem, _ outcome: Outcome) {
             self.item = item.id
             token = item.fencingToken.rawValue
             attempt = item.attempt
-            self.end = end
+            self.outcome = outcome
         }
     }
 
     private static let items = (0..<12).map { "item-\($0)" }
 
-    /// With even seeds no claim is interrupted: then every count is known.
+    /// Even-numbered seeds never interrupt a claim, so their attempt counts can be checked exactly.
     @Test(arguments: RandomSeeds.of("BATCH", count: 12))
-    func nobodySharesAnItemAndEveryUncleanEndIsCounted(_ seed: UInt64) async throws {
+    func claimsStayExclusiveAndUnfinishedAttemptsAreCounted(_ seed: UInt64) async throws {
         let ensemble = MemoryEnsemble()
-        let turns = Recorder<Turn>()
-        // Claims that threw, or whose session may have ended in the middle: what they did to the count of attempts is theirs.
+        let history = Recorder<CompletedClaim>()
+        // Counts claims that threw or whose session may have expired midway. Their effect on the attempt counts is
+        // unknown.
         let failures = Counter()
         try await withThrowingTaskGroup { group in
             for worker in 0..<4 {
                 group.addTask {
                     let random = SeededGenerator(seed: seed &* 31 &+ UInt64(worker))
-                    try await Self.work(ensemble, random, turns, failures, interrupts: seed % 2 == 1)
+                    try await Self.work(ensemble, random, history, failures, interrupts: seed % 2 == 1)
                 }
             }
             try await group.waitForAll()
         }
         #expect(failures.value == 0 || seed % 2 == 1, "BATCH_SEED=\(seed)")
-        Self.judge(turns.all, seed: seed, isExact: failures.value == 0)
-        try await Self.checkNothingIsLeft(ensemble, turns.all, seed, isExact: failures.value == 0)
+        Self.checkAttemptCounts(history.all, seed: seed, isExact: failures.value == 0)
+        try await Self.checkNoClaimsRemain(ensemble, history.all, seed, isExact: failures.value == 0)
     }
 
     private static func work(
-        _ ensemble: MemoryEnsemble, _ generator: SeededGenerator, _ turns: Recorder<Turn>, _ failures: Counter,
+        _ ensemble: MemoryEnsemble, _ generator: SeededGenerator, _ history: Recorder<CompletedClaim>,
+        _ failures: Counter,
         interrupts: Bool
     ) async throws {
         var random = generator
@@ -61,7 +65,7 @@ import ZooKeeperTestKit
         let recipe = try client.batchClaim("/jobs")
         for _ in 0..<25 {
             let fault = Int.random(in: interrupts ? 0..<10 : 0..<3, using: &random)
-            // Not while there is no session: then there is nothing to be done to it.
+            // Injecting a fault fails while the client has no session, so such errors are ignored.
             if fault == 0 { try? await ensemble.dropNextReply(of: client) }
             if fault == 1 { await interrupt(ensemble, client) }
             let wanted = items.shuffled(using: &random)
@@ -78,17 +82,18 @@ import ZooKeeperTestKit
             switch result {
             case .success(let obtained): batch = obtained
             case .failure(let error):
-                // Whatever else happens to it, it goes on.
+                // A claim must survive every injected fault except cancellation.
                 if fault != 4 { Issue.record("\(error)") }
                 failures.add()
                 continue
             }
-            await use(batch, &random, ensemble, client, turns, isSure: interruption == nil)
+            await use(batch, &random, ensemble, client, history, isOutcomeKnown: interruption == nil)
         }
         await client.close()
     }
 
-    /// No connection for a moment, shorter than the session lives; what is asked meanwhile waits.
+    /// Disconnects the client for much less than the session timeout. Requests made in the meantime wait for the
+    /// connection.
     private static func interrupt(_ ensemble: MemoryEnsemble, _ client: ZooKeeperClient) async {
         try? await ensemble.disconnect(client)
         Task {
@@ -99,58 +104,58 @@ import ZooKeeperTestKit
 
     private static func use(
         _ batch: ClaimedBatch, _ random: inout SeededGenerator, _ ensemble: MemoryEnsemble, _ client: ZooKeeperClient,
-        _ turns: Recorder<Turn>, isSure: Bool
+        _ history: Recorder<CompletedClaim>, isOutcomeKnown: Bool
     ) async {
         let expires = Int.random(in: 0..<8, using: &random) == 0
         var held = batch.items
         for item in batch.items {
             await Task.yield()
-            let what = Int.random(in: 0..<6, using: &random)
-            guard what < 4 else { continue }
-            if what == 3 { try? await ensemble.dropNextReply(of: client) }
+            let action = Int.random(in: 0..<6, using: &random)
+            guard action < 4 else { continue }
+            if action == 3 { try? await ensemble.dropNextReply(of: client) }
             let isHeld = (try? batch.checkHeld(item.id)) != nil
-            let cleanly = what > 0
+            let cleanly = action > 0
             await batch.release(item.id, cleanly: cleanly)
             held.removeAll { $0.id == item.id }
-            let end: End = isHeld && isSure ? (cleanly ? .clean : .unclean) : .unknown
-            turns.append(Turn(item, end))
+            let outcome: Outcome = isHeld && isOutcomeKnown ? (cleanly ? .clean : .unclean) : .unknown
+            history.append(CompletedClaim(item, outcome))
         }
         if expires {
             let states = client.states
             try? await ensemble.expireSession(of: client)
-            for item in held { turns.append(Turn(item, isSure ? .unclean : .unknown)) }
-            // The next round begins in the next session.
-            var isOver = false
+            for item in held { history.append(CompletedClaim(item, isOutcomeKnown ? .unclean : .unknown)) }
+            // Wait for the new session before starting the next round.
+            var hasDisconnected = false
             _ = await first(of: states) { state in
-                isOver = isOver || state != .connected
-                return isOver && state == .connected
+                hasDisconnected = hasDisconnected || state != .connected
+                return hasDisconnected && state == .connected
             }
         } else {
             let isHeld = batch.isHeld
             await batch.release()
-            for item in held { turns.append(Turn(item, isHeld && isSure ? .clean : .unknown)) }
+            for item in held { history.append(CompletedClaim(item, isHeld && isOutcomeKnown ? .clean : .unknown)) }
         }
     }
 
-    private static func judge(_ turns: [Turn], seed: UInt64, isExact: Bool) {
+    private static func checkAttemptCounts(_ history: [CompletedClaim], seed: UInt64, isExact: Bool) {
         let comment: Comment = "BATCH_SEED=\(seed)"
-        #expect(turns.count > 50, comment)
+        #expect(history.count > 50, comment)
         for item in items {
-            let story = turns.filter { $0.item == item }.sorted { $0.token < $1.token }
-            #expect(Set(story.map(\.token)).count == story.count, comment)
-            for (turn, next) in zip(story, story.dropFirst()) {
-                switch turn.end {
+            let itemHistory = history.filter { $0.item == item }.sorted { $0.token < $1.token }
+            #expect(Set(itemHistory.map(\.token)).count == itemHistory.count, comment)
+            for (current, next) in zip(itemHistory, itemHistory.dropFirst()) {
+                switch current.outcome {
                 case .clean where isExact: #expect(next.attempt == 1, comment)
-                case .unclean where isExact: #expect(next.attempt == turn.attempt + 1, comment)
-                case .unclean: #expect(next.attempt > turn.attempt, comment)
+                case .unclean where isExact: #expect(next.attempt == current.attempt + 1, comment)
+                case .unclean: #expect(next.attempt > current.attempt, comment)
                 case .clean, .unknown: break
                 }
             }
         }
     }
 
-    private static func checkNothingIsLeft(
-        _ ensemble: MemoryEnsemble, _ turns: [Turn], _ seed: UInt64, isExact: Bool
+    private static func checkNoClaimsRemain(
+        _ ensemble: MemoryEnsemble, _ history: [CompletedClaim], _ seed: UInt64, isExact: Bool
     ) async throws {
         let comment: Comment = "BATCH_SEED=\(seed)"
         try await ensemble.with { client in
@@ -159,9 +164,9 @@ import ZooKeeperTestKit
             #expect(entries.allSatisfy { !$0.isHeld }, comment)
             if isExact {
                 for item in items {
-                    let last = turns.filter { $0.item == item }.max { $0.token < $1.token }
-                    guard let last, last.end != .unknown else { continue }
-                    #expect(entries.contains { $0.id == item } == (last.end == .unclean), comment)
+                    let last = history.filter { $0.item == item }.max { $0.token < $1.token }
+                    guard let last, last.outcome != .unknown else { continue }
+                    #expect(entries.contains { $0.id == item } == (last.outcome == .unclean), comment)
                 }
             }
             let all = try await recipe.claim(items, upTo: items.count)
@@ -172,8 +177,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The session goes on, and the lost batch stays in a variable.
-    @Test(.allowsForLateness(of: .milliseconds(200))) func aLostBatchThatIsKeptGoesToOthers() async throws {
+    /// The session survives and the application still references the lost batch, so neither expiry nor deinitialization
+    /// frees its items.
+    @Test(.allowsForLateness(of: .milliseconds(200))) func lostBatchIsFreedEvenWhileStillReferenced() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(4))) { client in
             let jobs = try client.batchClaim("/jobs")
@@ -181,7 +187,7 @@ import ZooKeeperTestKit
             await #expect(throws: LockError.self) {
                 try await jobs.withBatch(of: ["running"], upTo: 1) { running in
                     let kept = try await jobs.claim(["kept"], upTo: 1)
-                    // A task of its own, which the loss does not cancel.
+                    // Use an unstructured task, which is not cancelled when the batch is lost.
                     try await Task {
                         try await ensemble.disconnect(client)
                         for batch in [running, kept] { for await _ in batch.events {} }
@@ -189,7 +195,7 @@ import ZooKeeperTestKit
                         try await within(.seconds(20)) {
                             try await untilChildren(of: NodePath("/jobs/claims"), client) { $0 < 2 }
                         }
-                        // The item of a body that still runs stays.
+                        // An item stays claimed while the `withBatch` body that owns it is still running.
                         let next = try await jobs.claim(["running", "kept"], upTo: 2)
                         #expect(next.items.map(\.id) == ["kept"] && next.items.map(\.attempt) == [2])
                         #expect(client.sessionID == session)
@@ -202,8 +208,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Items are given back some hundreds at a time, and the claim waits a second for that.
-    @Test func aLargeClaimThatFailsLeavesNothing() async throws {
+    /// Items are released a few hundred at a time, and a failed claim waits up to one second for this cleanup.
+    @Test func failedLargeClaimLeavesNoClaimZnodes() async throws {
         try await MemoryEnsemble().with { client in
             let items = (0...800).map(String.init)
             try await client.ensureExists(NodePath("/jobs/attempts"))

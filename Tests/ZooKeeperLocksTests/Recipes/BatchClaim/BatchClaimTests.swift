@@ -5,14 +5,14 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Batches of claims over an ensemble in memory.
+/// Tests batch claims against an in-memory ensemble.
 @Suite(.light) struct BatchClaimTests {
     static func items(_ range: Range<Int>) -> [String] { range.map { "row-\($0)" } }
 
-    /// For sessions that are not to end by themselves, however late this machine is.
-    private static let patient = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
+    /// A configuration whose session timeout is long enough that sessions do not expire on an overloaded machine.
+    private static let longSession = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
 
-    /// What is left below the path.
+    /// Returns the claim and attempt znodes that remain under the recipe's path.
     static func leftovers(_ recipe: BatchClaim) async throws -> [String] {
         var names: [String] = []
         for parent in ["claims", "attempts"] {
@@ -21,7 +21,7 @@ import ZooKeeperTestKit
         return names
     }
 
-    @Test func aBatchIsClaimedAndReleased() async throws {
+    @Test func claimedItemsAreExclusiveUntilReleased() async throws {
         try await MemoryEnsemble().with { client in
             let jobs = try client.batchClaim("/jobs/rows")
             let batch = try await jobs.claim(Self.items(0..<10), upTo: 4)
@@ -29,7 +29,7 @@ import ZooKeeperTestKit
             #expect(batch.items.allSatisfy { $0.attempt == 1 && $0.previousOwner == nil })
             #expect(batch.isHeld)
             for item in batch.items { try batch.checkHeld(item.id) }
-            // Somebody else gets the next ones, and a second batch of the same session is somebody else.
+            // A second batch gets the remaining items. Batches exclude each other even within one session.
             let second = try await jobs.claim(Self.items(0..<10), upTo: 100)
             #expect(second.items.map(\.id) == Self.items(4..<10))
             #expect(try await jobs.claim(Self.items(0..<10), upTo: 1).isEmpty)
@@ -47,8 +47,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// As `zkCli.sh deleteall` does it, while somebody works on the item.
-    @Test func anItemWhoseRecordWasDeletedByHandIsFreeAfterItsRelease() async throws {
+    /// Deletes the attempt record the way `zkCli.sh deleteall` would, while the item is still claimed.
+    @Test func releaseFreesItemWhoseRecordWasDeletedManually() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let jobs = try client.batchClaim("/jobs")
@@ -66,7 +66,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func dataOfAnotherProgramIsNotForgotten() async throws {
+    @Test func forgetDoesNotDeleteForeignData() async throws {
         try await MemoryEnsemble().with { client in
             let path = try NodePath("/exams/attempts/ann")
             try await client.setOrCreate(path, data: Array("an essay".utf8))
@@ -75,7 +75,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func nothingAndNamesThatCannotBe() async throws {
+    @Test func emptyClaimsSucceedAndInvalidArgumentsAreRejected() async throws {
         try await MemoryEnsemble().with { client in
             let jobs = try client.batchClaim("/jobs")
             #expect(try await jobs.claim([], upTo: 5).isEmpty)
@@ -88,9 +88,9 @@ import ZooKeeperTestKit
             }
             let error = await #expect(throws: LockError.self) { try await jobs.claim(["a"], upTo: -1) }
             #expect(error?.session?.code == .invalidArgument)
-            // Refused before anything was sent.
+            // The arguments were rejected before any request was sent.
             #expect(try await client.exists(jobs.path) == nil)
-            // Odd, and good.
+            // These names are unusual but valid.
             let odd = ["zookeeper", "a b", "é", "e\u{301}", "%2F", "claims"]
             let batch = try await jobs.claim(odd, upTo: 10)
             #expect(batch.items.map(\.id) == odd)
@@ -100,7 +100,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoEndsUncleanlyIsCountedAndNamed() async throws {
+    @Test func unfinishedItemReportsAttemptCountAndPreviousOwner() async throws {
         let ensemble = MemoryEnsemble()
         let first = try await ensemble.connect()
         let second = try await ensemble.connect()
@@ -117,7 +117,7 @@ import ZooKeeperTestKit
         #expect(next.items.map(\.attempt) == [2, 1, 2])
         #expect(next.items.map { $0.previousOwner?.label } == ["importer-1", nil, "importer-1"])
         #expect(next.items[0].fencingToken > batch.items[0].fencingToken)
-        // Not finished either.
+        // An unclean release also counts as an unfinished attempt.
         await next.release("a", cleanly: false)
         let third = try await jobs.claim(["a"], upTo: 1)
         #expect(third.items[0].attempt == 3)
@@ -131,7 +131,7 @@ import ZooKeeperTestKit
         await second.close()
     }
 
-    @Test func whoHasWhatSinceWhen() async throws {
+    @Test func entriesReportOwnerTokenAndClaimTime() async throws {
         try await MemoryEnsemble().with { client in
             var options = BatchClaim.Options()
             options.label = "importer-7"
@@ -152,7 +152,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aGuardedTransactionCommitsOnlyWhileTheItemIsHeld() async throws {
+    @Test func guardedTransactionCommitsOnlyWhileItemIsHeld() async throws {
         try await MemoryEnsemble().with { client in
             let jobs = try client.batchClaim("/jobs")
             try await client.create(NodePath("/data"))
@@ -164,25 +164,26 @@ import ZooKeeperTestKit
             try await client.commit(a)
             await batch.release("a")
             await expect(.noNode) { try await client.commit(a) }
-            // Also when somebody else has it by now.
+            // The guard also fails after another batch has claimed the item.
             let next = try await jobs.claim(["a"], upTo: 1)
             await expect(.noNode) { try await client.commit(a) }
             try await client.commit(b)
             #expect(throws: LockError.self) { try batch.guard(transaction, for: "a") }
             #expect(throws: LockError.self) { try batch.guard(transaction, for: "nowhere") }
-            // The claim is broken by hand, and somebody else gets the item: the old owner's writes fail, and its release harms nobody.
+            // Delete the claim manually and let another batch try to claim the item. Releasing the original batch must
+            // not affect the new owner.
             try await client.delete(NodePath("/jobs/claims/b"))
-            let usurper = try await jobs.claim(["b"], upTo: 1)
-            #expect(usurper.items.map(\.attempt) == [] || usurper.items[0].attempt == 2)
+            let newOwner = try await jobs.claim(["b"], upTo: 1)
+            #expect(newOwner.items.map(\.attempt) == [] || newOwner.items[0].attempt == 2)
             await batch.release()
-            for item in usurper.items { try usurper.checkHeld(item.id) }
-            await usurper.release()
+            for item in newOwner.items { try newOwner.checkHeld(item.id) }
+            await newOwner.release()
             await next.release()
             #expect(try await Self.leftovers(jobs) == [])
         }
     }
 
-    @Test func aLostSessionLosesTheBatch() async throws {
+    @Test func sessionExpiryLosesBatch() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let batch = try await client.batchClaim("/jobs").claim(["a", "b"], upTo: 2)
@@ -197,10 +198,10 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The session that a claim waits in may be over already.
-    @Test func aClaimGoesOnInTheNextSession() async throws {
+    /// A claim that is waiting for a connection may find that its session has already expired.
+    @Test func pendingClaimContinuesInNextSession() async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(5))
-        try await ensemble.with(Self.patient) { client in
+        try await ensemble.with(Self.longSession) { client in
             let jobs = try client.batchClaim("/jobs")
             await (try await jobs.claim(["a"], upTo: 1)).release()
             let session = client.sessionID
@@ -210,7 +211,8 @@ import ZooKeeperTestKit
             let claim = Task { () async throws(LockError) -> ClaimedBatch in
                 try await jobs.claim(["a", "b"], upTo: 2, timeout: .seconds(240))
             }
-            // Its requests wait for the connection before there is one; if not, this tests less.
+            // Give the claim time to queue its requests while disconnected. If it is too slow, the test still passes
+            // but covers less.
             for _ in 0..<10 { await Task.yield() }
             try await ensemble.expireSession(of: client)
             try await ensemble.reconnect(client)
@@ -218,17 +220,17 @@ import ZooKeeperTestKit
             #expect(client.sessionID != session)
             #expect(batch.isHeld)
             for item in batch.items { try batch.checkHeld(item.id) }
-            // Nothing was sent.
+            // No request was sent in the expired session, so no attempt was counted.
             #expect(batch.items.map(\.attempt) == [1, 1])
             await batch.release()
             #expect(try await Self.leftovers(jobs) == [])
         }
     }
 
-    @Test func whoIsStuckLosesTheBatchToOthers() async throws {
-        try await MemoryEnsemble(tickTime: .seconds(5)).with(Self.patient) { client in
+    @Test func exceedingMaximumHoldFreesItemsForOtherWorkers() async throws {
+        try await MemoryEnsemble(tickTime: .seconds(5)).with(Self.longSession) { client in
             var options = BatchClaim.Options()
-            // Longer than a busy machine may keep this task from asking for events.
+            // Long enough for this task to subscribe to the events first, even on a busy machine.
             options.maximumHold = .seconds(8)
             let stuck = try await client.batchClaim("/jobs", options: options).claim(["a", "b"], upTo: 2)
             var events: [ClaimEvent] = []
@@ -253,9 +255,10 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The session lives on, but nobody could know: what was done under the batch may be half of it.
+    /// The session survives, but the client cannot know that while it is disconnected. The work on the batch may be
+    /// incomplete, so its items count as unfinished.
     @Test(.allowsForLateness(of: .milliseconds(50)))
-    func aBatchThatCannotBeProvenIsLostAheadOfTheSession() async throws {
+    func disconnectedBatchIsLostBeforeSessionExpires() async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(50))
         var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(1))
         configuration.tickTime = .milliseconds(50)
@@ -265,22 +268,23 @@ import ZooKeeperTestKit
             let session = client.sessionID
             let events = batch.events
             try await ensemble.disconnect(client)
-            var told: [ClaimEvent] = []
-            for await event in events { told.append(event) }
-            #expect(told == [.suspended, .lost(.leaseExpired)])
+            var received: [ClaimEvent] = []
+            for await event in events { received.append(event) }
+            #expect(received == [.suspended, .lost(.leaseExpired)])
             #expect(throws: LockError.self) { try batch.checkHeld("a") }
             try await ensemble.reconnect(client)
             _ = await first(of: client.states) { $0 == .connected }
-            // Others may not have it yet if the session was quick to come back; a release ends that, and is no clean one.
+            // If the client reconnected quickly, the items may still be claimed. Releasing the lost batch frees them
+            // and records them as unfinished.
             await batch.release()
             let next = try await jobs.claim(["a", "b"], upTo: 2)
             #expect(next.items.map(\.attempt) == [2, 2])
-            if client.sessionID != session { print("the session has expired on a machine that is too busy") }
+            if client.sessionID != session { print("the session expired because the machine is overloaded") }
             await next.release()
         }
     }
 
-    @Test func aBodyIsCancelledAndWhatItLeavesIsGivenBack() async throws {
+    @Test func withBatchReleasesRemainingItemsAndCancelsBodyOnLoss() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let jobs = try client.batchClaim("/jobs")
@@ -308,11 +312,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aBatchThatIsDroppedIsGivenBack() async throws {
+    @Test func droppedBatchIsReleasedAsUnfinished() async throws {
         try await MemoryEnsemble().with(.quiet("memory:2181")) { client in
             let jobs = try client.batchClaim("/jobs")
             _ = try await jobs.claim(["a", "b"], upTo: 2)
-            // The removal is ahead of this in the same session.
+            // The dropped batch's deletes were sent earlier in the same session, so they are applied before this claim.
             let next = try await jobs.claim(["a", "b"], upTo: 2)
             #expect(next.items.map(\.attempt) == [2, 2])
             await next.release()

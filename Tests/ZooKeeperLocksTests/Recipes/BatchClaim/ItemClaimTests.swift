@@ -3,7 +3,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The decisions about one item, answer by answer.
+/// Tests the state machine that claims a single item by feeding it one response at a time.
 @Suite struct ItemClaimTests {
     private static let lost = RequestFailure(.connectionLost, outcomeIsUnknown: true)
     private static let notSent = RequestFailure(.connectionLost)
@@ -17,9 +17,9 @@ import ZooKeeper
     }
 
     private func expect(
-        _ verdict: ItemClaim.Verdict, asks question: ItemClaim.Question, _ location: SourceLocation = #_sourceLocation
+        _ verdict: ItemClaim.Verdict, sends request: ItemClaim.Question, _ location: SourceLocation = #_sourceLocation
     ) {
-        if case .ask(question) = verdict { return }
+        if case .ask(request) = verdict { return }
         Issue.record("\(verdict)", sourceLocation: location)
     }
 
@@ -36,87 +36,87 @@ import ZooKeeper
         Issue.record("\(verdict)", sourceLocation: location)
     }
 
-    @Test func oneRequestClaimsAFreeItem() {
+    @Test func freeItemIsClaimedInOneRequest() {
         var claim = ItemClaim()
         expect(claim.answered(.claimed(Self.stat(version: 1))), obtained: 7, attempt: 1)
     }
 
-    @Test func oneRequestTellsThatItIsTaken() {
+    @Test func takenItemIsDetectedInOneRequest() {
         var claim = ItemClaim()
         expectTaken(claim.answered(Self.exists(0)))
     }
 
-    @Test func aRecordWithoutAClaimIsReadAndContinued() {
+    @Test func unclaimedRecordIsReadAndItsAttemptCountIncremented() {
         let owner = Owner(host: "h", pid: 1, entered: 2)
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), asks: .readRecord)
-        expect(claim.answered(.record(owner.data, Self.stat(version: 3))), asks: .next(after: 3))
+        expect(claim.answered(Self.exists(1)), sends: .readRecord)
+        expect(claim.answered(.record(owner.data, Self.stat(version: 3))), sends: .next(after: 3))
         #expect(claim.attempt == 4)
         expect(claim.answered(.claimed(Self.stat(zxid: 9, version: 4))), obtained: 9, attempt: 4, after: owner)
     }
 
-    @Test func somebodyElsesDataIsNoRecord() {
+    @Test func foreignDataIsNotTreatedAsRecord() {
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), asks: .readRecord)
+        expect(claim.answered(Self.exists(1)), sends: .readRecord)
         let verdict = claim.answered(.record(Array("{}".utf8), Self.stat(version: 3)))
         if case .foreign = verdict {} else { Issue.record("\(verdict)") }
     }
 
-    @Test func whoIsQuickerAtARecordHasTheItem() {
+    @Test func losingRaceForRecordReportsTakenOrRetries() {
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), asks: .readRecord)
+        expect(claim.answered(Self.exists(1)), sends: .readRecord)
         expectTaken(claim.answered(.record([], Self.stat(version: 3, marks: 1))))
         claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), asks: .readRecord)
-        expect(claim.answered(.record([], Self.stat(version: 3))), asks: .next(after: 3))
-        expect(claim.answered(.failed(RequestFailure(.badVersion, failedOperation: 1))), asks: .readRecord)
-        // That one has released it by now.
-        expect(claim.answered(.failed(RequestFailure(.noNode))), asks: .first)
+        expect(claim.answered(Self.exists(1)), sends: .readRecord)
+        expect(claim.answered(.record([], Self.stat(version: 3))), sends: .next(after: 3))
+        expect(claim.answered(.failed(RequestFailure(.badVersion, failedOperation: 1))), sends: .readRecord)
+        // The competing worker has released the item in the meantime.
+        expect(claim.answered(.failed(RequestFailure(.noNode))), sends: .first)
         #expect(claim.attempt == 1)
-        expect(claim.answered(Self.exists(1)), asks: .readRecord)
-        expect(claim.answered(.record([], Self.stat(version: 1))), asks: .next(after: 1))
-        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 1))), asks: .first)
+        expect(claim.answered(Self.exists(1)), sends: .readRecord)
+        expect(claim.answered(.record([], Self.stat(version: 1))), sends: .next(after: 1))
+        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 1))), sends: .first)
     }
 
-    @Test func aLostAnswerIsLookedForBehindAWrite() {
+    @Test func lostResponseIsResolvedByCheckingWithWrite() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.lost)), asks: .check)
+        expect(claim.answered(.failed(Self.lost)), sends: .check)
         #expect(claim.isDoubtful)
-        // The answer to that is lost, too.
-        expect(claim.answered(.failed(Self.lost)), asks: .check)
-        expect(claim.answered(.done), asks: .readOwnRecord)
-        expect(claim.answered(.failed(Self.notSent)), asks: .readOwnRecord)
+        // The response to the check is also lost.
+        expect(claim.answered(.failed(Self.lost)), sends: .check)
+        expect(claim.answered(.done), sends: .readOwnRecord)
+        expect(claim.answered(.failed(Self.notSent)), sends: .readOwnRecord)
         expect(claim.answered(.record([], Self.stat(version: 1, marks: 1))), obtained: 7, attempt: 1)
     }
 
-    @Test func whatWasNotExecutedIsAskedForAgain() {
+    @Test func claimThatWasNotAppliedIsRetried() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.lost)), asks: .check)
-        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), asks: .first)
-        // What holds it may be ourselves.
-        expect(claim.answered(Self.exists(0)), asks: .check)
+        expect(claim.answered(.failed(Self.lost)), sends: .check)
+        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .first)
+        // The existing claim may be our own, created by the request whose response was lost.
+        expect(claim.answered(Self.exists(0)), sends: .check)
         expectTaken(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))))
     }
 
-    @Test func whatWasNeverSentIsNotInDoubt() {
+    @Test func unsentClaimIsRetriedWithoutCheck() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.notSent)), asks: .first)
+        expect(claim.answered(.failed(Self.notSent)), sends: .first)
         #expect(!claim.isDoubtful)
     }
 
-    @Test func aMissingPathIsMadeSoManyTimes() {
+    @Test func missingParentsAreCreatedAtMostTenTimes() {
         var claim = ItemClaim()
         for _ in 0..<10 {
-            expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), asks: .makeParents)
-            expect(claim.answered(.done), asks: .first)
+            expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .makeParents)
+            expect(claim.answered(.done), sends: .first)
         }
         guard case .failed(let failure) = claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))) else {
-            return #expect(Bool(false), "it goes on for ever")
+            return #expect(Bool(false), "expected the claim to stop retrying")
         }
         #expect(failure.code == .noNode)
     }
 
-    @Test func anEndedSessionAndAMissingRightEndIt() {
+    @Test func fatalErrorsFailClaimAndThrottlingDefersIt() {
         for code in [ZooKeeperError.Code.sessionExpired, .closed, .notAuthorized, .requestTimedOut] {
             var claim = ItemClaim()
             if case .failed(let failure) = claim.answered(.failed(RequestFailure(code, failedOperation: 0))) {
@@ -130,29 +130,29 @@ import ZooKeeper
     }
 }
 
-/// Which items are asked for.
+/// Tests which items a claim requests, and how many at a time.
 @Suite struct ClaimRoundTests {
     private func names(_ count: Int) -> [String] { (0..<count).map { "row-\($0)" } }
 
     @Test(arguments: [(100, 7), (7, 100), (10_000, 5000), (0, 3), (3, 0)])
-    func noMoreAreUnderWayThanAreWanted(_ count: Int, _ wanted: Int) {
+    func requestsInFlightNeverExceedWantedCount(_ count: Int, _ wanted: Int) {
         var round = ClaimRound(names(count), wanted: wanted)
-        var most = 0
-        var asked: [Int] = []
+        var peakInFlight = 0
+        var requested: [Int] = []
         while !round.isOver {
-            while case .claim(let index)? = round.next() { asked.append(index) }
-            most = max(most, round.underway.count)
+            while case .claim(let index)? = round.next() { requested.append(index) }
+            peakInFlight = max(peakInFlight, round.underway.count)
             #expect(round.underway.count + round.obtained.count <= wanted)
             guard let first = round.underway.min() else { break }
             round.wasObtained(first)
         }
-        #expect(most == min(count, wanted, ClaimRound.width))
-        #expect(asked == Array(0..<min(count, wanted)))
+        #expect(peakInFlight == min(count, wanted, ClaimRound.width))
+        #expect(requested == Array(0..<min(count, wanted)))
         #expect(round.obtained.count == min(count, wanted))
     }
 
-    /// Of 2000 items the first 1500 are somebody's.
-    @Test func oneListingSavesAskingForWhatIsTaken() {
+    /// Other workers have already claimed the first 1,500 of the 2,000 items.
+    @Test func singleListingAvoidsRequestsForTakenItems() {
         let names = names(2000)
         var round = ClaimRound(names, wanted: 50)
         var (requests, listings) = (0, 0)
@@ -175,8 +175,8 @@ import ZooKeeper
         #expect(requests == 100)
     }
 
-    /// Two spellings of one name are two items.
-    @Test func aListingHidesNoOtherItem() {
+    /// The composed and decomposed Unicode forms of a name are different items.
+    @Test func listingDoesNotSkipCanonicallyEquivalentName() {
         let (composed, decomposed) = ("\u{E9}", "e\u{301}")
         var round = ClaimRound(names(20) + [composed, decomposed] + names(20).map { "x" + $0 }, wanted: 20)
         while round.next() != nil {}
@@ -186,7 +186,7 @@ import ZooKeeper
         #expect(round.next() == .claim(21))
     }
 
-    @Test func aListingThatFailsDecidesNothing() {
+    @Test func failedListingSkipsNoItems() {
         var round = ClaimRound(names(100), wanted: 20)
         while round.next() != nil {}
         for index in 0..<20 { round.wasTaken(index) }

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Nobody leads for longer at a stretch than `LeaderElection.Options.maximumTerm`.
+/// Tests that no leadership term lasts longer than `LeaderElection.Options.maximumTerm`.
 @Suite(.light) struct LeaderTermTests {
     private func options(_ term: Duration) -> LeaderElection.Options {
         var options = LeaderElection.Options()
@@ -12,7 +12,7 @@ import ZooKeeperTestKit
         return options
     }
 
-    @Test func whoDoesNotResignIsFollowedWhenTheTermIsOver() async throws {
+    @Test func leaderThatDoesNotResignIsReplacedAfterMaximumTerm() async throws {
         try await MemoryEnsemble().with { client in
             let election = try client.election("/election", options: options(.seconds(1)))
             let stuck = try await election.campaign()
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aServiceIsCancelledAndStandsAgain() async throws {
+    @Test func runCancelsBodyAfterMaximumTermAndCampaignsAgain() async throws {
         try await MemoryEnsemble().with { client in
             let election = try client.election("/election", options: options(.seconds(1)))
             let (terms, term) = AsyncStream.makeStream(of: FencingToken.self)
@@ -48,30 +48,30 @@ import ZooKeeperTestKit
         }
     }
 
-    /// What is thrown on the way out of a lost leadership need not be Swift's own error for a cancellation.
-    @Test func whoLosesTheLeadershipWithAnErrorStandsAgain() async throws {
+    /// A body that is cancelled because it lost the leadership may throw an error other than `CancellationError`.
+    @Test func runCampaignsAgainWhenBodyThrowsAfterLosingLeadership() async throws {
         struct Broken: Error {}
         try await MemoryEnsemble().with { client in
             let election = try client.election("/election")
-            let (leads, terms) = (Promise<Void>(), Counter())
+            let (reelected, terms) = (Promise<Void>(), Counter())
             let service = Task {
                 try await election.run { lease in
                     guard terms.add() == 1 else {
-                        leads.resolve(())
+                        reelected.resolve(())
                         return
                     }
                     try await client.delete(lease.node)
                     do { try await Task.sleep(for: .seconds(600)) } catch { throw Broken() }
                 }
             }
-            try await within(.seconds(30)) { await leads.value() }
+            try await within(.seconds(30)) { await reelected.value() }
             service.cancel()
             try await service.value
             try await expectNobodyLeft(at: election.path, client)
         }
     }
 
-    @Test func aTermOfLessThanASecondIsRefused() async throws {
+    @Test func maximumTermBelowOneSecondIsRejected() async throws {
         try await MemoryEnsemble().with { client in
             await expect(.invalidArgument) { try client.election("/election", options: options(.milliseconds(999))) }
         }

@@ -6,9 +6,9 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// The locks, unchanged, over an ensemble in memory.
+/// Tests the production lock code against an in-memory ensemble.
 @Suite(.light) struct MemoryLockTests {
-    @Test func workersWithSessionsOfTheirOwnAreServedInOrder() async throws {
+    @Test func workersWithSeparateSessionsAcquireInOrder() async throws {
         let ensemble = MemoryEnsemble()
         let grants = Recorder<FencingToken>()
         let holders = Recorder<Int>()
@@ -35,7 +35,7 @@ import ZooKeeperTestKit
         #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 })
     }
 
-    @Test func waitersThatComeAndGoLeaveNothingBehind() async throws {
+    @Test func timedOutWaitersDoNotLeakWatchSubscriptions() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
@@ -44,34 +44,34 @@ import ZooKeeperTestKit
             }
             let session = try #require(client.keeper.currentSession)
             let subscribers = session.core.withLock { $0.watches.subscribers }
-            // The holder's, and perhaps the last waiter's.
+            // Only the holder's subscriptions remain, and possibly those of the last waiter.
             #expect(subscribers <= 4)
             await lease.release()
         }
     }
 
-    /// Whoever waits at the front of a semaphore looks again at each contender that comes or goes.
-    @Test func aLongWaitAtTheFrontKeepsOneWatchOnTheQueue() async throws {
+    /// The first waiter of a semaphore lists the queue again whenever a contender joins or leaves.
+    @Test func firstSemaphoreWaiterKeepsSingleChildWatch() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             try await ensemble.with { client in
                 let semaphore = try client.semaphore("/permits", permits: 2)
                 let held = try await other.semaphore("/permits", permits: 2).acquire()
-                let entrance = try QueueEntrance(
+                let queue = try QueueEntrance(
                     semaphore.path, client: client, configuration: .init(), policy: .permits(2, of: 2),
                     operation: "semaphore"
                 )
-                let driver = QueueDriver(entrance, onlyIfAvailable: false, onPosition: nil)
-                let contender = Contender(entrance, driver: driver, onlyIfAvailable: false)
+                let driver = QueueDriver(queue, onlyIfAvailable: false, onPosition: nil)
+                let contender = Contender(queue, driver: driver, onlyIfAvailable: false)
                 async let wait: Void = withUnsafeContinuation { contender.wait($0, within: nil) }
-                var former: WatchID?
+                var previousWatch: WatchID?
                 for number in 1...50 {
                     while !Task.isCancelled {
                         let (watch, isSet) = driver.withCore {
                             ($0.listWatches[0], $0.machine.watches[QueueMachine.allChildren] == .set)
                         }
-                        if isSet, watch != former {
-                            former = watch
+                        if isSet, watch != previousWatch {
+                            previousWatch = watch
                             break
                         }
                         await Task.yield()
@@ -93,8 +93,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A client whose servers cannot be found may try for days.
-    @Test func whoGivesUpWithoutASessionIsForgotten() async throws {
+    /// A client that cannot reach its servers may keep trying for days, so timed-out callers must not accumulate.
+    @Test func timeoutWhileWaitingForSessionDoesNotLeakWaiter() async throws {
         let ensemble = MemoryEnsemble()
         let client = try await ensemble.connect()
         let lock = try client.lock("/lock")
@@ -108,16 +108,16 @@ import ZooKeeperTestKit
         await client.close()
     }
 
-    @Test func aLeaseThatIsOverIsNotDowngraded() async throws {
+    @Test func releasedLeaseCannotBeDowngraded() async throws {
         try await within(.seconds(20)) {
             try await MemoryEnsemble().with { client in
                 let lease = try await client.readWriteLock("/table").writeLock.acquire()
                 let contender = lease.contender
                 await lease.release()
                 while !contender.driver.isEnded { await Task.yield() }
-                // As if the release had come right after the check.
+                // Simulate a release that happens just after the downgrade has checked that the lease is held.
                 guard case .failure(let failure) = await contender.downgrade() else {
-                    Issue.record("downgraded")
+                    Issue.record("a released lease was downgraded")
                     return
                 }
                 #expect(failure.code == .noNode)
@@ -125,8 +125,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The znode that the request was written to is replaced.
-    @Test func aRequestToGiveUpOutlivesADowngrade() async throws {
+    /// A downgrade replaces the znode that stores the revocation request.
+    @Test func revocationRequestSurvivesDowngrade() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             try await ensemble.with { client in
@@ -142,12 +142,14 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func tryAcquireTakesWhatIsFreeAndLeavesNothingWhereItIsNot() async throws {
+    @Test func tryAcquireTakesFreeLockAndLeavesNoZnodeOnFailure() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock")
             let lease = try #require(try await lock.tryAcquire())
             #expect(try await lock.tryAcquire() == nil)
-            #expect(try await lock.withLockIfAvailable { _ in Issue.record("ran") } == nil)
+            #expect(
+                try await lock.withLockIfAvailable { _ in Issue.record("the body ran while the lock was taken") } == nil
+            )
             #expect(try await client.children(lock.path).count == 1)
             await lease.release()
             #expect(try await lock.withLockIfAvailable { _ in 7 } == 7)
@@ -155,7 +157,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTimeoutSaysWhoHoldsAndLeavesNothing() async throws {
+    @Test func timeoutReportsHolderAndLeavesNoZnode() async throws {
         try await MemoryEnsemble().with { client in
             var options = DistributedLock.Options()
             options.label = "the \"first\" one"
@@ -176,9 +178,10 @@ import ZooKeeperTestKit
         }
     }
 
-    /// As they do who were started together. Each asks once more, at the same time as the others, and is told of the queue as it is then.
-    @Test(.enabled(if: !Sanitizer.isOn, "a second has to be enough for the answers"))
-    func allWhoTimeOutAtTheSameTimeAreToldWhoHoldsNow()
+    /// Waiters that start together also time out together. Each then reads the queue once more, concurrently with the
+    /// others, and must report its current state.
+    @Test(.enabled(if: !Sanitizer.isOn, "the responses must arrive within one second"))
+    func simultaneousTimeoutsAllReportCurrentHolder()
         async throws
     {
         try await MemoryEnsemble().with { client in
@@ -186,31 +189,32 @@ import ZooKeeperTestKit
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
             try await untilChildren(of: lock, count: 2)
-            let (waiters, timeout, patience) = (30, Duration.seconds(2), Duration.seconds(1))
+            let (waiters, timeout, cleanupTimeout) = (30, Duration.seconds(2), Duration.seconds(1))
             let start = ContinuousClock.now
-            struct Told {
+            struct Outcome {
                 var error: (any Error)?
                 var isInTime = true
             }
-            try await withThrowingTaskGroup(of: Told.self) { group in
+            try await withThrowingTaskGroup(of: Outcome.self) { group in
                 for _ in 0..<waiters {
                     group.addTask {
                         do {
                             try await lock.acquire(timeout: timeout).release()
-                            return Told()
+                            return Outcome()
                         } catch {
-                            return Told(error: error, isInTime: .now - start < timeout + patience)
+                            return Outcome(error: error, isInTime: .now - start < timeout + cleanupTimeout)
                         }
                     }
                 }
                 try await untilChildren(of: lock.path, client) { $0 == 2 + waiters || .now - start >= timeout }
                 await first.release()
                 let lease = try await second.value
-                // On a machine that is busy with other tests the turn may pass on, or the answers come, when nobody waits for it any more.
+                // On a busy machine, the handover or the responses may come after the waiters have stopped waiting.
+                // Skip the checks in that case.
                 let isInTime = ContinuousClock.now - start < timeout
-                for try await told in group where isInTime && told.isInTime {
-                    guard case LockError.timedOut(_, ahead: let ahead, holder: let holder)? = told.error else {
-                        Issue.record("\(told)")
+                for try await result in group where isInTime && result.isInTime {
+                    guard case LockError.timedOut(_, ahead: let ahead, holder: let holder)? = result.error else {
+                        Issue.record("\(result)")
                         continue
                     }
                     #expect(holder?.node == lease.node)
@@ -221,7 +225,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func randomCancellationsAndTimeoutsLeaveTheDirectoryEmpty() async throws {
+    @Test func randomCancellationsAndTimeoutsLeaveQueueEmpty() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock")
             var outcomes: [String: Int] = [:]
@@ -229,12 +233,12 @@ import ZooKeeperTestKit
                 for number in 0..<300 {
                     group.addTask {
                         try? await Task.sleep(for: .milliseconds(1) * Double.random(in: 0..<100))
-                        let patience = Duration.milliseconds(1) * Double.random(in: 0.01..<8)
+                        let waitTime = Duration.milliseconds(1) * Double.random(in: 0.01..<8)
                         let acquire = Task { () async throws(LockError) -> Lease in
-                            try await lock.acquire(timeout: number.isMultiple(of: 2) ? patience : nil)
+                            try await lock.acquire(timeout: number.isMultiple(of: 2) ? waitTime : nil)
                         }
                         if !number.isMultiple(of: 2) {
-                            try? await Task.sleep(for: patience)
+                            try? await Task.sleep(for: waitTime)
                             acquire.cancel()
                         }
                         switch await acquire.result {
@@ -250,12 +254,13 @@ import ZooKeeperTestKit
                 for await outcome in group { outcomes[outcome, default: 0] += 1 }
             }
             #expect(Set(outcomes.keys).isSubset(of: ["granted", "timed out", "cancelled"]), "\(outcomes)")
-            // On a machine that is busy with other tests an answer may take over a second; then the removal goes on for a moment.
+            // On a busy machine a response can take more than a second, in which case the delete completes in the
+            // background.
             try await untilChildren(of: lock, count: 0)
         }
     }
 
-    @Test func expiryCancelsTheBodyAndIsToldByWithLock() async throws {
+    @Test func sessionExpiryCancelsBodyAndWithLockThrowsLost() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let tokens = Recorder<FencingToken>()
@@ -271,7 +276,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theNextOneGetsTheLockWhenTheHolderIsCutOffForTooLong() async throws {
+    @Test func waiterAcquiresLockWhenDisconnectedHolderExpires() async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(500))
         var configuration = MemoryEnsemble.configuration
         configuration.sessionTimeout = .seconds(1)
@@ -291,8 +296,9 @@ import ZooKeeperTestKit
         await waiter.close()
     }
 
-    /// The node is there, though the answer to its creation is lost; it is found again, and no second one is made.
-    @Test func aLostAnswerToTheEntryDoesNotBlockTheQueue() async throws {
+    /// The create succeeds but its response is lost. The contender must find its existing znode instead of creating a
+    /// second one.
+    @Test func lostCreateResponseDoesNotBlockQueue() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lock = try client.lock("/lock")
@@ -307,7 +313,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aLostAnswerToTheReleaseLeavesNothing() async throws {
+    @Test func lostReleaseResponseLeavesNoZnode() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lock = try client.lock("/lock")

@@ -4,19 +4,21 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Several locks at once over an ensemble in memory, where an answer can be lost at will.
+/// Tests multi-locks against an in-memory ensemble, which can drop responses on demand.
 @Suite(.light) struct MemoryMultiLockTests {
     private static let paths = ["/a", "/b", "/c"]
 
-    private func untilEmpty(_ locks: MultiLock) async throws {
+    private func waitForEmptyQueues(_ locks: MultiLock) async throws {
         for path in locks.paths { try await untilChildren(of: path, locks.client, count: 0) }
     }
 
-    @Test func aBodyRunsOnlyIfAllLocksAreFree() async throws {
+    @Test func bodyRunsOnlyIfAllLocksAreFree() async throws {
         try await MemoryEnsemble().with { client in
             let locks = try client.multiLock(Self.paths)
             let taken = try await client.lock("/b").acquire()
-            #expect(try await locks.withLocksIfAvailable { _ in Issue.record("ran") } == nil)
+            #expect(
+                try await locks.withLocksIfAvailable { _ in Issue.record("the body ran while a lock was taken") } == nil
+            )
             for path in locks.paths { try await untilChildren(of: path, client, count: path == taken.path ? 1 : 0) }
             await taken.release()
             let token = try await locks.withLocksIfAvailable { lease in
@@ -27,12 +29,13 @@ import ZooKeeperTestKit
                 return lease.fencingToken
             }
             #expect(try #require(token) > taken.fencingToken)
-            try await untilEmpty(locks)
+            try await waitForEmptyQueues(locks)
         }
     }
 
-    /// `nil` means that one of these locks is taken, and nothing else.
-    @Test func aBodyMayRunOutOfTimeItself() async throws {
+    /// `withLocksIfAvailable` returns `nil` only if one of its own locks is taken, not if the body times out on another
+    /// lock.
+    @Test func timeoutThrownByBodyIsPropagated() async throws {
         try await MemoryEnsemble().with { client in
             let other = try client.lock("/other")
             let taken = try await other.acquire()
@@ -46,8 +49,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The nodes are there, though the answer to their creation is lost; they are found again, and no second ones are made.
-    @Test func aLostAnswerToTheEntryBlocksNoQueue() async throws {
+    /// The creates succeed but the response is lost. The contender must find its existing znodes instead of creating
+    /// duplicates.
+    @Test func lostCreateResponseDoesNotBlockAnyQueue() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let locks = try client.multiLock(Self.paths)
@@ -60,12 +64,12 @@ import ZooKeeperTestKit
                     #expect(tokens == [lease.fencingToken])
                 }
                 await lease.release()
-                try await untilEmpty(locks)
+                try await waitForEmptyQueues(locks)
             }
         }
     }
 
-    @Test func aLostAnswerToTheReleaseLeavesNothing() async throws {
+    @Test func lostReleaseResponseLeavesNoZnodes() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let locks = try client.multiLock(Self.paths)
@@ -73,7 +77,7 @@ import ZooKeeperTestKit
                 let lease = try await locks.acquire(timeout: .seconds(10))
                 try await ensemble.dropNextReply(of: client)
                 await lease.release()
-                try await untilEmpty(locks)
+                try await waitForEmptyQueues(locks)
             }
         }
     }
@@ -95,7 +99,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aHolderIsToldThatSomebodyAsks() async throws {
+    @Test func holderIsNotifiedOfRevocationRequest() async throws {
         try await MemoryEnsemble().with { client in
             let locks = try client.multiLock(Self.paths)
             let lease = try await locks.acquire()
@@ -104,11 +108,11 @@ import ZooKeeperTestKit
             let event = await first(of: events) { if case .revocationRequested = $0 { true } else { false } }
             #expect(event != nil && lease.revocation?.reason == "deploying")
             await lease.release()
-            try await untilEmpty(locks)
+            try await waitForEmptyQueues(locks)
         }
     }
 
-    @Test func aHolderThatIsStuckLosesAll() async throws {
+    @Test func exceedingMaximumHoldLosesAllLocks() async throws {
         try await MemoryEnsemble().with { client in
             var options = MultiLock.Options()
             options.maximumHold = .seconds(1)
@@ -120,7 +124,7 @@ import ZooKeeperTestKit
                 try lease.checkHeld()
             }
             await next.release()
-            try await untilEmpty(locks)
+            try await waitForEmptyQueues(locks)
         }
     }
 }

@@ -4,35 +4,37 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Apart from ``MemoryMultiLockTests``, whose time limit would count the wait for a process.
+/// This suite is separate from ``MemoryMultiLockTests``, whose time limit would include the time spent waiting for a
+/// child process.
 struct MultiLockExpiryTests {
-    /// A session may end while it is being entered, on two threads. Found as waiters that were forgotten: on one processor (`taskset -c 0`) in two of
-    /// three runs.
+    /// A session can expire on one thread while a contender is joining the queue on another. This race used to leave
+    /// waiters stuck, in two out of three runs on a single CPU (`taskset -c 0`).
     ///
-    /// In a process of its own: so many who enter again and again keep the threads busy that all clients of a process share.
-    @Test(.runsInOwnProcess) func whoWaitsLivesThroughOneSessionAfterAnother() async {
-        await #expect(processExitsWith: .success) { try await Self.expireSessionsOfAHundred() }
+    /// The test runs in its own process because a hundred contenders that keep rejoining the queue would saturate the
+    /// threads that all clients in a process share.
+    @Test(.runsInOwnProcess) func waitersSurviveRepeatedSessionExpiry() async {
+        await #expect(processExitsWith: .success) { try await Self.expireSessionsWhileContendersWait() }
     }
 
-    private static func expireSessionsOfAHundred() async throws {
+    private static func expireSessionsWhileContendersWait() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { holder in
             try await ensemble.with { client in
-                let several = try await holder.multiLock(["/a", "/b", "/c"]).acquire()
-                let one = try await holder.lock("/d").acquire()
+                let multiLease = try await holder.multiLock(["/a", "/b", "/c"]).acquire()
+                let singleLease = try await holder.lock("/d").acquire()
                 try await withThrowingTaskGroup { group in
                     for _ in 0..<50 {
                         group.addTask { try await client.multiLock(["/a", "/b", "/c"]).withLocks { _ in } }
                         group.addTask { try await client.lock("/d").withLock { _ in } }
                     }
                     try await untilChildren(of: NodePath("/a"), client, count: 51)
-                    // At any moment, so also where there is none.
+                    // Expire the session at arbitrary moments. The call fails if the client is between sessions.
                     for _ in 0..<300 {
                         try? await ensemble.expireSession(of: client)
                         try await Task.sleep(for: .microseconds(300))
                     }
-                    await several.release()
-                    await one.release()
+                    await multiLease.release()
+                    await singleLease.release()
                     try await group.waitForAll()
                 }
                 for path in ["/a", "/b", "/c", "/d"] { try await expectNobodyLeft(at: NodePath(path), client) }

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A reader that requests the read lock again while a writer waits for it.
+/// Tests a reader that requests the read lock again while a writer is waiting for it to release.
 @Suite(.light) struct NestedReaderTests {
     @Test func tryReturnsNilButAZeroTimeoutThrowsWouldDeadlock() async throws {
         try await MemoryEnsemble().with { client in

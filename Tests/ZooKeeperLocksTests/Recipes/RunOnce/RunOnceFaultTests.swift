@@ -5,23 +5,26 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Many who want one result, generation after generation, while answers are lost, connections break, computations fail and sessions end.
-/// The seed decides what each of them does; `ONCE_SEEDS` how many there are, `ONCE_SEED` which one.
+/// Runs many callers that request the same result, over several generations, while responses are lost, connections
+/// drop, computations fail and sessions expire.
+///
+/// The seed determines what each caller does. Set `ONCE_SEEDS` to the number of seeds to run, or `ONCE_SEED` to run one
+/// specific seed.
 @Suite(.light) struct RunOnceFaultTests {
-    /// Everybody else gets the result, too.
-    @Test func whatWasStoredIsReturnedIfTheLeaseEndsRightThen() async throws {
+    /// Once the result is stored, all other callers receive it, so the caller that computed it must receive it too.
+    @Test func storedResultIsReturnedEvenIfLeaseEndsImmediatelyAfter() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             for round in UInt8(0)..<30 {
                 try await ensemble.with { client in
                     let watch = try await other.existsAndWatch(NodePath("/cache-\(round)/result")).watch
-                    let ending = Task {
+                    let expiry = Task {
                         _ = try await watch.event()
                         try await ensemble.expireSession(of: client)
                     }
                     let result = try await client.runOnce("/cache-\(round)").value { _ in [round] }
                     #expect(result == [round])
-                    _ = await ending.result
+                    _ = await expiry.result
                 }
             }
         }
@@ -48,17 +51,19 @@ import ZooKeeperTestKit
             await withTaskGroup { group in
                 for caller in 0..<Self.callers {
                     let client = clients[Int.random(in: 0..<clients.count, using: &random)]
-                    let own = SeededGenerator(seed: random.next())
+                    let callerGenerator = SeededGenerator(seed: random.next())
                     let number = UInt8(generation * Self.callers + caller)
-                    group.addTask { results.append(await Self.ask(ensemble, client, number, own)) }
+                    group.addTask {
+                        results.append(await Self.requestResult(ensemble, client, number, callerGenerator))
+                    }
                 }
             }
             #expect(results.all.count == Self.callers, comment)
             #expect(Set(results.all).count == 1, comment)
-            // None of somebody whose lease was over.
+            // No result came from a caller whose lease had expired. Such results have a third byte.
             #expect(results.all.allSatisfy { $0.count == 2 }, comment)
             let after = try await once.look()
-            // One publication in all; for the first generation that creates the znode.
+            // Exactly one result was published. In the first generation, that write creates the znode.
             #expect(after.version == before.version + 1, comment)
             #expect(try await once.current() == results.all.first, comment)
             try await once.invalidate()
@@ -67,14 +72,14 @@ import ZooKeeperTestKit
         for client in clients + [observer] { await client.close() }
     }
 
-    /// Asks until there is a result: whoever fails, loses its session or gives up asks again.
-    private static func ask(
+    /// Requests the result until it gets one, retrying after failures, session expiry and timeouts.
+    private static func requestResult(
         _ ensemble: MemoryEnsemble, _ client: ZooKeeperClient, _ number: UInt8, _ generator: SeededGenerator
     ) async -> [UInt8] {
         var random = generator
         let runs = Counter()
         while true {
-            let (fault, patience) = (
+            let (fault, timeoutMilliseconds) = (
                 Int.random(in: 0..<9, using: &random), Int.random(in: 1...40, using: &random)
             )
             do {
@@ -87,16 +92,16 @@ import ZooKeeperTestKit
                     }
                 }
                 let once = try client.runOnce("/cache")
-                return try await once.value(timeout: fault == 1 ? .milliseconds(patience) : nil) { lease in
+                return try await once.value(timeout: fault == 1 ? .milliseconds(timeoutMilliseconds) : nil) { lease in
                     let run = runs.add()
                     if fault == 2 { throw Broken() }
                     if fault == 3 { try await ensemble.dropNextReply(of: client) }
                     if fault == 4 {
-                        // Whoever was thought dead computes on, and must not publish.
+                        // A holder whose session has expired keeps computing, but must not publish its result.
                         try await ensemble.expireSession(of: client)
                         return [number, UInt8(truncatingIfNeeded: run), 255]
                     }
-                    try? await Task.sleep(for: .milliseconds(patience / 10))
+                    try? await Task.sleep(for: .milliseconds(timeoutMilliseconds / 10))
                     return [number, UInt8(truncatingIfNeeded: run)]
                 }
             } catch {

@@ -5,11 +5,11 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Results that are computed once, over an ensemble in memory.
+/// Tests the run-once recipe against an in-memory ensemble.
 @Suite(.light) struct RunOnceTests {
     private struct Broken: Error {}
 
-    @Test func oneComputesAndAllGetItsResult() async throws {
+    @Test func concurrentCallersShareOneComputation() async throws {
         let ensemble = MemoryEnsemble()
         let runs = Counter()
         try await withThrowingTaskGroup(of: [UInt8].self) { group in
@@ -37,11 +37,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatIsThereIsNotComputedUntilItIsInvalidated() async throws {
+    @Test func storedResultIsReusedUntilInvalidated() async throws {
         try await MemoryEnsemble().with { client in
             let once = try client.runOnce("/cache")
             #expect(try await once.current() == nil)
-            // Nothing to invalidate, and no trace of it.
+            // Invalidating a result that was never computed creates no znodes.
             try await once.invalidate()
             #expect(try await client.exists(once.path) == nil)
             #expect(try await once.value { _ in [1] } == [1])
@@ -51,21 +51,21 @@ import ZooKeeperTestKit
             #expect(try await once.current() == nil)
             #expect(try await once.value { _ in [3] } == [3])
             #expect(try await once.value(timeout: .zero) { _ in [] } == [3])
-            // An empty result is one.
+            // An empty value is a valid result.
             try await once.invalidate()
             #expect(try await once.value { _ in [] } == [])
             #expect(try await once.current() == [])
         }
     }
 
-    @Test func aComputationThatBeganBeforeAnInvalidationIsRepeated() async throws {
+    @Test func invalidationDuringComputationTriggersRecomputation() async throws {
         try await MemoryEnsemble().with { client in
             let once = try client.runOnce("/cache")
             for round in 0..<2 {
                 let runs = Counter()
                 let result = try await once.value { _ in
                     let run = runs.add()
-                    // With and without a result before it.
+                    // Only the second round starts with an existing result znode.
                     if run == 1 { try await once.invalidate() }
                     return [UInt8(10 * round + run)]
                 }
@@ -76,20 +76,20 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aResultLivesByTheServersClock() async throws {
+    @Test func resultExpiresAfterCallersTimeToLive() async throws {
         try await MemoryEnsemble().with { client in
-            // Who asks the same path for another time to live decides for itself.
+            // Each caller applies its own time to live, even when the callers share a path.
             var options = RunOnce.Options()
             options.timeToLive = .seconds(3600)
-            let lasting = try client.runOnce("/cache", options: options)
+            let longLived = try client.runOnce("/cache", options: options)
             options.timeToLive = .milliseconds(50)
             let once = try client.runOnce("/cache", options: options)
             #expect(try await once.value { _ in [1] } == [1])
             try await Task.sleep(for: .milliseconds(60))
-            #expect(try await lasting.value { _ in [2] } == [1])
+            #expect(try await longLived.value { _ in [2] } == [1])
             #expect(try await once.current() == nil)
             #expect(try await once.value { _ in [3] } == [3])
-            #expect(try await lasting.current() == [3])
+            #expect(try await longLived.current() == [3])
             await expect(.invalidArgument) {
                 var options = RunOnce.Options()
                 options.timeToLive = .zero
@@ -98,7 +98,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theNextOneComputesWhenOneFails() async throws {
+    @Test func nextWaiterComputesAfterFailure() async throws {
         let ensemble = MemoryEnsemble()
         let runs = Counter()
         let (failures, results) = (Counter(), Recorder<[UInt8]>())
@@ -126,7 +126,7 @@ import ZooKeeperTestKit
         #expect(results.all == Array(repeating: [3], count: 6))
     }
 
-    @Test func whoWaitedGetsTheFailureWhereItIsShared() async throws {
+    @Test func sharedFailureIsThrownToWaiters() async throws {
         let ensemble = MemoryEnsemble()
         let options = {
             var options = RunOnce.Options()
@@ -164,13 +164,13 @@ import ZooKeeperTestKit
             }
         }
         await #expect(throws: Broken.self) { try await computing.value }
-        // Who comes later computes.
+        // A caller that arrives after the failure runs the computation again.
         #expect(try await once.current() == nil)
         #expect(try await once.value { _ in [2] } == [2])
         await first.close()
     }
 
-    @Test func whatIsTooLargeIsRefusedWithItsSize() async throws {
+    @Test func oversizedResultIsRejectedWithItsSize() async throws {
         try await MemoryEnsemble().with { client in
             let once = try client.runOnce("/cache")
             let size = RunOnce.maximumLength + 1
@@ -183,13 +183,13 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoLostTheLeaseCannotPublish() async throws {
+    @Test func staleHolderCannotPublish() async throws {
         let ensemble = MemoryEnsemble()
         let (stale, other) = (try await ensemble.connect(), try await ensemble.connect())
         let error = await #expect(throws: LockError.self) {
             try await stale.runOnce("/cache").value { lease in
                 try await ensemble.expireSession(of: stale)
-                // It ignores its cancellation, and goes on when somebody else has computed.
+                // The stale holder ignores its cancellation and returns after another client has published a result.
                 let result = try await Task { try await other.runOnce("/cache").value { _ in [2] } }.value
                 #expect(result == [2])
                 return [1]
@@ -201,7 +201,7 @@ import ZooKeeperTestKit
         await other.close()
     }
 
-    @Test func aLostAnswerToThePublicationPublishesOnce() async throws {
+    @Test func lostPublishResponseDoesNotRepeatComputation() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let once = try client.runOnce("/cache")
@@ -219,15 +219,15 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func timeoutsAndCancellationsLeaveNobodyInTheQueue() async throws {
+    @Test func timeoutsAndCancellationsLeaveQueueEmpty() async throws {
         try await MemoryEnsemble().with { client in
             let once = try client.runOnce("/cache")
             let isComputing = Promise<Void>()
-            let goesOn = Promise<Void>()
+            let mayFinish = Promise<Void>()
             let computing = Task {
                 try await once.value { _ in
                     isComputing.resolve(())
-                    await goesOn.value()
+                    await mayFinish.value()
                     return [1]
                 }
             }
@@ -241,7 +241,7 @@ import ZooKeeperTestKit
             waiting.cancel()
             await #expect(throws: LockError.cancelled(once.lock.path)) { try await waiting.value }
             try await untilChildren(of: NodePath("/cache/lock"), client, count: 1)
-            goesOn.resolve(())
+            mayFinish.resolve(())
             #expect(try await computing.value == [1])
             try await untilChildren(of: NodePath("/cache/lock"), client, count: 0)
         }

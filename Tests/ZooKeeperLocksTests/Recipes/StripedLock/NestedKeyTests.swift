@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A body that requests another key of a stripe that it holds.
+/// Tests a body that requests another key on a stripe that it already holds.
 @Suite(.light) struct NestedKeyTests {
     @Test func keyOfTheSameStripeJoinsTheOuterLease() async throws {
         try await MemoryEnsemble().with { client in
