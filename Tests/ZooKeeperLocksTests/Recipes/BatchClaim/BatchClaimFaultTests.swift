@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// Runs workers that claim and release items at random while responses are lost, connections drop and sessions expire.
 ///
-/// The seed determines action each worker does. Set `BATCH_SEEDS` to the number of seeds to run, or `BATCH_SEED` to run
+/// The seed determines what each worker does. Set `BATCH_SEEDS` to the number of seeds to run, or `BATCH_SEED` to run
 /// one specific seed.
 @Suite(.light) struct BatchClaimFaultTests {
     /// How a worker's claim on an item ended.
