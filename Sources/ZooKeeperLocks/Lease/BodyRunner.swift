@@ -1,49 +1,49 @@
 import ZooKeeper
 
-/// What runs the body of a `withLock` or a `withBatch`, and cancels it when the lock or the batch is lost: a lease, or a
-/// claimed batch.
+/// A lease or a claimed batch. It runs the body of `withLock` or `withBatch`, and cancels it if the lock or batch is
+/// lost.
 protocol BodyRunner: AnyObject, Sendable {
     var path: NodePath { get }
     var client: ZooKeeperClient { get }
 
-    /// Returns the error to throw if what is held was lost, even if nobody has been told yet. Records how far the body
-    /// has come.
+    /// Records the body's stage, and returns the error to throw if the resource is lost, even if that has not been
+    /// reported yet.
     func lossError(_ stage: BodyStage) -> LockError?
 
-    /// Calls `stop` when the body has to end before it returns by itself, because what is held is lost. Returns an ID
-    /// for ``forgetStop(_:)``.
+    /// Registers `stop` to be called if the body must be cancelled because the resource is lost. Returns an ID for
+    /// ``removeStopHandler(_:)``.
     func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
     func forgetStop(_ id: BodyStopID)
 
-    /// Releases what is still held.
+    /// Releases any resources that are still held.
     func giveBack(after end: BodyEnd) async
 
-    /// Whether the body is cancelled when the service that the calling task belongs to is asked to shut down.
+    /// Whether the body is cancelled when the calling task's service begins a graceful shutdown.
     var endsWithService: Bool { get }
 }
 
-/// Identifies what would stop a body.
+/// Identifies the registrations that can cancel a body.
 struct BodyStopID: Sendable {
     var lossHandler: Int
-    /// The session's observer for a shutdown, if the body does not end by itself.
+    /// The observer for the client's shutdown, if the body would not otherwise end.
     var observer: Session.ObserverID?
 }
 
-/// How a body has ended.
+/// How a body ended.
 enum BodyEnd: Sendable {
-    /// Everything was lost before the body began.
+    /// The resource was lost before the body started.
     case notBegun
     case failed
     case finished
 }
 
 extension BodyRunner {
-    /// Runs `body`, and releases what is held when the body has ended.
+    /// Runs `body`, and releases the resource when the body has ended.
     ///
-    /// The body runs on the caller's actor, in a task of its own. The task is cancelled when what is held is lost.
+    /// The body runs in its own task on the caller's actor. That task is cancelled if the resource is lost.
     ///
-    /// - Parameter scope: The scope of a reentrant lock, which nested calls may join.
-    /// - Parameter keys: The keys of a striped lock, whose stripes nested calls may join.
+    /// - Parameter scope: The scope of a reentrant lock, which nested calls can join.
+    /// - Parameter keys: The keys of a striped lock, whose stripes nested calls can join.
     func run<R>(
         _ body: (Self) async throws -> sending R,
         in scope: ReentrantScope? = nil,
@@ -73,7 +73,7 @@ extension BodyRunner {
                     lost = lossError(.running)
                     guard lost == nil else { return }
                     hasBegun = true
-                    // The body has ended, but whatever has joined the lease may still run.
+                    // The body ends here, but nested scopes that joined the lease may still be running.
                     defer { lost = lossError(scope == nil ? .over : .running) }
                     result = try await body(self)
                 }
@@ -90,12 +90,11 @@ extension BodyRunner {
             } onCancel: {
                 task.cancel()
             }
-            // Everything that has joined runs under this lease, so it is waited for even if the body has not awaited
-            // it.
+            // Nested scopes run under this lease, so wait for them even if the body did not await their tasks.
             if let scope {
                 await scope.end()
-                let lostAtTheEnd = lossError(.over)
-                lost = lost ?? lostAtTheEnd
+                let finalLoss = lossError(.over)
+                lost = lost ?? finalLoss
             }
             forgetStop(stop)
             span?.end(ended.hasOwnError ? ended.error : lost)
@@ -119,7 +118,7 @@ extension Lease: BodyRunner {
     func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
         let handler = holder.onLoss { [weak holder, origin, isNested] _ in
             stop()
-            // Whatever has joined a lease counts as part of the body that the lease was granted to.
+            // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
             if !isNested { holder?.watchOverrun(origin: origin) }
         }
         guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
@@ -147,8 +146,8 @@ extension Result where Success == Void, Failure == any Error {
 }
 
 extension Error {
-    /// Whether the error says only that the task was cancelled. This is Swift's own error, or what requests of this
-    /// library throw in that case.
+    /// Whether the error only reports that the task was cancelled. This covers `CancellationError` and the errors that
+    /// this library throws on cancellation.
     var saysNoMoreThanCancelled: Bool {
         switch self as any Error {
         case is CancellationError, ZooKeeperError.Code.cancelled, LockError.cancelled: true

@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// The leases of the bodies that the current task runs in, or was started from, on one client.
+/// The leases, on one client, of the bodies that the current task runs in or was started from.
 struct EnclosingLeases {
     /// A lease that a request would have to wait for.
     struct Conflict: Sendable {
@@ -60,7 +60,8 @@ extension RunningBody {
 }
 
 extension HeldPermits {
-    /// Adds up the permits of `leases`; returns `nil` if they have none. Leases that share a contender count once.
+    /// Sums the permits of `leases`, or returns `nil` if they hold none. Leases that share a contender are counted
+    /// once.
     init?(of leases: some Sequence<Lease>) {
         var held: [ObjectIdentifier: Int] = [:]
         var last: SequenceNumber?

@@ -1,26 +1,25 @@
-/// A number that tells the grants of a lock apart: of two grants, the later one has the larger token.
+/// A number that orders the grants of a lock. A later grant always has a larger token.
 ///
-/// A lock cannot stop a holder that is paused and wakes up after the end of its lease. So pass the token to whatever
-/// the lock protects, and have that refuse a token smaller than the largest it has seen. (Martin Kleppmann, "How to do
-/// distributed locking", 2016.)
+/// A lock cannot stop a holder that is paused and then resumes after its lease has expired. To guard against that, pass
+/// the token to the protected resource, and have the resource reject any token smaller than the largest one it has
+/// seen. (Martin Kleppmann, "How to do distributed locking", 2016.)
 ///
-/// The token is the `czxid` of the holder's znode: the number of the transaction that created it. It keeps rising when
-/// the lock's path is deleted, when the leader changes and when the sequence number wraps. It goes back only if the
-/// ensemble itself is wiped, or restored from an older copy.
+/// The token is the `czxid` of the holder's znode, which is the ID of the transaction that created it. Tokens keep
+/// increasing even if the lock's path is deleted, the ensemble elects a new leader or the sequence number wraps around.
+/// They decrease only if the ensemble's data is wiped or restored from an older backup.
 ///
 /// If the tasks of a process take turns (``DistributedLock/Fairness/perProcess(maxConsecutive:linger:)``), many grants
-/// share a znode, and the token is a pair: the `czxid` and the ``turn``. Pairs are compared by `czxid` first, then by
-/// turn, so an old turn of the same process is refused like that of another process.
+/// share one znode, and the token is a pair of the `czxid` and the ``turn``. Pairs are compared by `czxid` first and
+/// then by turn, so a stale turn from the same process is rejected just like a stale token from another process.
 ///
-/// In a database the token takes two columns: ``rawValue`` (64 bits, signed) and ``turn`` (32 bits, unsigned, 0 for
-/// none), compared in this order: `WHERE (czxid, turn) <= (?, ?)`. If all contenders take turns, a single text column
-/// with the ``description`` is enough, since it always has the same length and sorts as the tokens do. The descriptions
-/// of tokens without a turn do not sort that way.
+/// In a database, store the token in two columns: ``rawValue`` (signed, 64 bits) and ``turn`` (unsigned, 32 bits, 0 for
+/// none). Compare them in that order, as in `WHERE (czxid, turn) <= (?, ?)`. If all contenders take turns, a single
+/// text column with the ``description`` is enough, because it has a fixed length and sorts in token order. The
+/// descriptions of tokens without a turn do not sort in token order.
 public struct FencingToken: Sendable {
-    /// The `czxid` of the holder's znode. For a lock that is ``DistributedLock/Fairness/strict`` this is the whole
-    /// token.
+    /// The `czxid` of the holder's znode. With ``DistributedLock/Fairness/strict`` fairness, this is the entire token.
     public let rawValue: Int64
-    /// The number of the turn that the process has with this znode, from 1 on; `nil` if tasks do not take turns.
+    /// The number of this turn on the process's znode, starting at 1, or `nil` if tasks do not take turns.
     public let turn: UInt32?
 
     /// Creates a token without a turn from the `czxid` of a znode.
@@ -29,7 +28,7 @@ public struct FencingToken: Sendable {
         turn = nil
     }
 
-    /// Creates a token from its two parts, as they were stored.
+    /// Creates a token from its two stored components.
     public init(rawValue: Int64, turn: UInt32?) {
         self.rawValue = rawValue
         self.turn = turn
@@ -46,7 +45,8 @@ extension FencingToken: Hashable, Comparable {
 }
 
 extension FencingToken: LosslessStringConvertible {
-    /// The token as text: `4294967312`, or with a turn `0000000100000010.00000007`, with 16 and 8 hexadecimal digits.
+    /// The token as text. Without a turn, it is a decimal number such as `4294967312`. With a turn, it has 16 and 8
+    /// hexadecimal digits, as in `0000000100000010.00000007`.
     public var description: String {
         guard let turn else { return String(rawValue) }
         return Self.digits(UInt64(bitPattern: rawValue), count: 16) + "." + Self.digits(UInt64(turn), count: 8)
@@ -57,8 +57,8 @@ extension FencingToken: LosslessStringConvertible {
         return String(repeating: "0", count: max(0, count - digits.count)) + digits
     }
 
-    /// Reads a ``description``; returns `nil` for any other text. Blanks, plus signs, other characters, and too few or
-    /// too many digits are not accepted.
+    /// Parses a token's ``description``, and returns `nil` for any other text. Whitespace, plus signs, other characters
+    /// and the wrong number of digits are all rejected.
     public init?(_ description: String) {
         let text = Array(description.utf8)
         guard let dot = text.firstIndex(of: UInt8(ascii: ".")) else {
@@ -85,7 +85,7 @@ extension FencingToken: LosslessStringConvertible {
     }
 }
 
-/// Encodes a token as a number, or with a turn as its ``description``.
+/// Encodes a token as a number or, if it has a turn, as its ``description``.
 extension FencingToken: Codable {
     public init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()

@@ -2,25 +2,25 @@ import Locking
 import Logging
 public import ZooKeeper
 
-/// The possession of a lock, from the grant until the lock is released or lost.
+/// Ownership of a lock, from the grant until the lock is released or lost.
 ///
-/// If a lease is dropped without a call of ``release()``, the lock is released in the background. A warning in the log
-/// names the place where the lock was acquired, unless the lease was already lost.
+/// If a lease is deallocated without a call to ``release()``, the lock is released in the background. Unless the lease
+/// was already lost, a warning is logged with the source location where the lock was acquired.
 public final class Lease: Sendable {
-    /// The fencing token of this lease. It is larger than that of every earlier holder of this lock, and of every
-    /// earlier turn in this process. Pass it to whatever the lock protects.
+    /// The fencing token of this lease. It is larger than the token of every earlier holder of this lock, and of every
+    /// earlier turn in this process. Pass it to the protected resource.
     public let fencingToken: FencingToken
-    /// The znode that stands for this lease. A ``downgrade()`` replaces it by another one.
+    /// The znode that represents this lease. A ``downgrade()`` replaces it with a new znode.
     public var node: NodePath { contender.node }
 
-    /// The contender that was granted the lock, or one turn with it.
+    /// The contender that was granted the lock, or one turn on a shared contender.
     let holder: any LeaseHolder
     let origin: (file: String, line: Int)
-    /// Set for a nested `withLock` of a reentrant lock, and resolved when the nested lease is released. The lock stays
-    /// held.
+    /// Set for a nested `withLock` of a reentrant lock. It is resolved when the nested lease is released, which does
+    /// not release the lock.
     private let nestedRelease: Promise<Void>?
 
-    /// Creates the lease of a contender, or of one turn with a contender.
+    /// Creates the lease of a contender, or of one turn on a shared contender.
     init(of holder: some LeaseHolder, token: FencingToken, file: String, line: Int) {
         fencingToken = token
         self.holder = holder
@@ -41,29 +41,30 @@ public final class Lease: Sendable {
 
     private var isReleased: Bool { nestedRelease?.current != nil || isGivenBack }
 
-    /// Whether the lock itself was released, by this lease or by the one that it has joined.
+    /// Whether the lock itself was released, either by this lease or by the lease that it joined.
     var isGivenBack: Bool { holder.isReleased }
 
-    /// Whether this lease has joined another one, and ends with it.
+    /// Whether this lease joined another lease, and therefore ends when that lease does.
     var isNested: Bool { nestedRelease != nil }
 
-    /// Returns why the lease was lost, even if nobody has been told yet; `nil` if it was not lost.
+    /// Returns the reason why the lease was lost, even if the loss has not been reported yet, or `nil` if it was not
+    /// lost.
     ///
-    /// - Parameter stage: How far the body has come, if that has changed. Ignored for a nested lease, since whatever
-    ///   has joined a lease counts as part of its body.
+    /// - Parameter stage: The body's new stage, if it has changed. It is ignored for a nested lease, which counts as
+    ///   part of the outer lease's body.
     func lossByNow(_ stage: BodyStage? = nil) -> LossReason? { holder.lossByNow(isNested ? nil : stage) }
 
     deinit {
         guard nestedRelease == nil, !isGivenBack else { return }
         if lossByNow() == nil {
             contender.client.configuration.logger.report(
-                .warning, "a lease was dropped without release(): it is released now",
+                .warning, "a lease was dropped without release(); releasing the lock now",
                 metadata: [
                     "zookeeper.lock.node": "\(node)", "zookeeper.lock.acquired": "\(origin.file):\(origin.line)",
                 ])
         }
-        // This includes a lease that was lost: the session may go on, and the znode with it, and a holder that is told
-        // of a loss has nothing to release.
+        // Release a lost lease too. Its session and znode may still exist, and a holder that was notified of a loss is
+        // not expected to call `release()`.
         holder.requestRelease()
     }
 
@@ -72,13 +73,13 @@ public final class Lease: Sendable {
 
     /// The instant until which the lock is guaranteed to be held.
     ///
-    /// While there is a connection, the instant is extended six times in a session timeout. Without a connection, the
-    /// lease lasts for about another third of the session timeout. The body of a `withLock` is cancelled a stop margin
-    /// before the end (`ZooKeeperClient.Configuration.stopMargin`).
+    /// While the client is connected, this instant is extended six times per session timeout. If the connection is
+    /// lost, the lease lasts for about another third of the session timeout. The body of a `withLock` call is cancelled
+    /// one stop margin (`ZooKeeperClient.Configuration.stopMargin`) before the lease expires.
     ///
-    /// The servers keep the session at least until this instant. It is computed from the time when a quorum was
-    /// *asked*, never from reads or pings: a follower that is cut off from the others goes on answering those long
-    /// after the lock has been granted to somebody else.
+    /// The ensemble keeps the session alive at least until this instant. It is calculated from the time when a quorum
+    /// write was *sent*. Reads and pings never extend it, because a partitioned follower continues to respond to them
+    /// long after the lock has been granted to another client.
     public var validUntil: ContinuousClock.Instant { contender.validUntil }
 
     /// Whether the lease is held right now.
@@ -86,8 +87,8 @@ public final class Lease: Sendable {
         lossByNow() == nil && !isReleased
     }
 
-    /// Throws an error unless the lease is held. Meant for inner loops: it does not suspend or use the network, but
-    /// only looks at the clock.
+    /// Throws an error unless the lease is held. It only reads the clock, without suspending or using the network, so
+    /// it is suitable for inner loops.
     ///
     /// - Throws: ``LockError/lost(_:_:token:)`` if the lease was lost or ``validUntil`` has passed;
     ///   ``LockError/released(_:)`` after a release.
@@ -96,21 +97,22 @@ public final class Lease: Sendable {
         if isReleased { throw .released(path) }
     }
 
-    /// The latest request to give up the lock (``DistributedLock/revoke(token:reason:)``); `nil` if none has arrived.
-    /// Meant for inner loops: it does not suspend or use the network. ``events`` reports each request as it arrives.
+    /// The latest request to release the lock (``DistributedLock/revoke(token:reason:)``), or `nil` if none has
+    /// arrived. Reading it does not suspend or use the network, so it is suitable for inner loops. ``events`` reports
+    /// each request as it arrives.
     public var revocation: RevocationRequest? {
         guard case .revocationRequested(let request) = contender.withTenure(\.lastingEvent) else { return nil }
         return request
     }
 
-    /// Proves that the lock is held, by one write that a quorum agrees to and that checks for the znode of this lease.
+    /// Verifies that the lock is held, with one quorum write that checks that this lease's znode exists.
     ///
-    /// When this method returns, the lock was held at some moment since the call. Only with ``guard(_:)`` is that
-    /// moment the one at which the protected write takes effect.
+    /// If this method returns normally, the lock was held at some point during the call. To ensure that it is held at
+    /// the moment when a protected write takes effect, use ``guard(_:)``.
     ///
-    /// - Throws: What ``checkHeld()`` throws; ``LockError/cancelled(_:)`` if the calling task is cancelled;
-    ///   ``LockError/session(_:)`` if there is no answer within the client's request timeout, over however many
-    ///   connections.
+    /// - Throws: Any error thrown by ``checkHeld()``; ``LockError/cancelled(_:)`` if the calling task is cancelled;
+    ///   ``LockError/session(_:)`` if no response arrives within the client's request timeout, including any
+    ///   reconnections.
     public func proveHeld() async throws(LockError) {
         try checkHeld()
         let result = await contender.prove()
@@ -120,14 +122,14 @@ public final class Lease: Sendable {
             ? .cancelled(path) : .session(failure.error(operation: "check", path: node))
     }
 
-    /// Returns a copy of `transaction` that commits only while this lease's znode exists. Use it for data that is in
-    /// ZooKeeper itself.
+    /// Returns a copy of `transaction` that commits only if this lease's znode still exists. Use it to protect data
+    /// that is stored in ZooKeeper itself.
     ///
-    /// No other protection is as strict: even a holder that is stopped in the middle of the transaction cannot write
-    /// late. A transaction that comes too late fails with `noNode`. The failed operation is the last one. For a
-    /// ``MultiLock``, whose znodes are all checked, it is one of the last.
+    /// This is the strictest form of protection. Even a holder that is paused in the middle of the transaction cannot
+    /// write after its znode has been deleted. Such a transaction fails with `noNode`, and the failed operation is the
+    /// last one. A ``MultiLock`` appends a check for each of its znodes, and the failed operation is one of those.
     ///
-    /// If the tasks of the process take turns, they share the znode. The check then does not notice that the turn has
+    /// If the tasks of the process take turns, they share one znode, so the check does not detect that the turn has
     /// passed to another task.
     public func `guard`(_ transaction: Transaction) -> Transaction {
         var guarded = transaction
@@ -135,19 +137,20 @@ public final class Lease: Sendable {
         return guarded
     }
 
-    /// The events of the lease from now on. If the holder was already asked to give up the lock, the latest such
-    /// request comes first. The stream ends with the lease. Each access returns a stream of its own.
+    /// A stream of the lease's future events. If a revocation has already been requested, the stream starts with the
+    /// latest request. The stream finishes when the lease ends. Each access returns a new, independent stream.
     public var events: AsyncStream<LeaseEvent> { holder.events() }
 
-    /// Releases the lock, so that the next contender can have it.
+    /// Releases the lock so that the next contender can acquire it.
     ///
-    /// Never fails: if the removal of the znode cannot be confirmed within a second, because the connection is lost or
-    /// slow, it goes on in the background until the znode or the session is gone. Several tasks may call this method,
-    /// any number of times and at once; the lock is released once. Cancellation does not interrupt the release.
+    /// This method never fails. If the connection is lost or slow and the znode's deletion cannot be confirmed within
+    /// one second, the deletion continues in the background until it succeeds or the session ends. Any number of tasks
+    /// can call this method, repeatedly or concurrently, and the lock is released only once. Cancellation does not
+    /// interrupt the release.
     ///
-    /// Inside a nested `withLock` of a reentrant lock, this ends only the nested lease. The lock is held until the
-    /// outermost `withLock` ends. If the tasks of the process take turns, the release waits for no server when the turn
-    /// passes to another task, or when the lock is kept for the next one.
+    /// Inside a nested `withLock` of a reentrant lock, this method ends only the nested lease, and the lock is held
+    /// until the outermost `withLock` ends. If the tasks of the process take turns, the release does not wait for the
+    /// server when the turn passes to another task or the process keeps the lock for a future turn.
     public func release() async {
         if let nestedRelease {
             nestedRelease.resolve(())

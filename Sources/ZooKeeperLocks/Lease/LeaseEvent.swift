@@ -1,15 +1,15 @@
-/// An event in the life of a lease; see ``Lease/events``.
+/// A change in the state of a lease; see ``Lease/events``.
 public enum LeaseEvent: Hashable, Sendable {
-    /// The connection is lost. The lease is held until ``Lease/validUntil``.
+    /// The connection was lost. The lease remains valid until ``Lease/validUntil``.
     case suspended
-    /// The connection is back. The session and the lease have survived.
+    /// The connection was restored, and the session and the lease are still valid.
     case restored
-    /// The lease is over. This is the last event.
+    /// The lease was lost. This is the last event.
     case lost(LossReason)
-    /// The longest time that the lock may be held is nearly over, and ends at this instant. See
-    /// ``DistributedLock/Options/maximumHold``.
+    /// The maximum hold time is about to be reached, at the given instant. See ``DistributedLock/Options/maximumHold``.
     case holdEnds(ContinuousClock.Instant)
-    /// Somebody asks the holder to give up the lock; see ``DistributedLock/revoke(token:reason:)``. The lock is still
-    /// held until it is released. If the request is older than the stream, it is the stream's first event.
+    /// A client has requested that the holder release the lock; see ``DistributedLock/revoke(token:reason:)``. The lock
+    /// remains held until it is released. If the request arrived before the stream was created, it is the stream's
+    /// first event.
     case revocationRequested(RevocationRequest)
 }

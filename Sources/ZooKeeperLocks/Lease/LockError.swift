@@ -1,6 +1,6 @@
 public import ZooKeeper
 
-/// The reason why a lock was not obtained, or not kept.
+/// The reason why a lock could not be acquired, or is no longer held.
 ///
 /// ```swift
 /// do {
@@ -9,59 +9,64 @@ public import ZooKeeper
 /// } catch {
 ///     switch error {
 ///     case LockError.timedOut(_, let ahead, let holder):
-///         print(ahead.map { "still \($0) ahead, held by \(holder?.description ?? "somebody")" } ?? "no answer")
+///         print(ahead.map { "still \($0) ahead, held by \(holder?.description ?? "unknown")" } ?? "no response")
 ///     default: throw error
 ///     }
 /// }
 /// ```
 ///
-/// To learn only whether the lock was obtained in time, no `catch` is needed:
-/// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)`` and
-/// ``DistributedLock/tryAcquire(timeout:file:line:)`` return `nil` if it was not.
+/// If you only need to know whether the lock was acquired in time, use
+/// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)`` or
+/// ``DistributedLock/tryAcquire(timeout:file:line:)``. They return `nil` on a timeout, so no `catch` is needed.
 ///
-/// - Important: The compiler of Swift 6.3 may crash (“fatal error encountered during compilation”, or a segmentation
-///   fault) on a `do` whose only `catch` names one case, as in `catch LockError.timedOut { }`. A last
-///   `catch { throw error }` behind it avoids that.
+/// - Important: The Swift 6.3 compiler can crash (with “fatal error encountered during compilation” or a segmentation
+///   fault) on a `do` statement whose only `catch` matches a single case, as in `catch LockError.timedOut { }`. To
+///   avoid the crash, add a final `catch { throw error }`.
 public indirect enum LockError: Error, Hashable, Sendable {
-    /// The lock was not obtained in time. When the queue was last read, `ahead` contenders were ahead, and the first of
-    /// them was `holder`. Both are `nil` if the servers did not answer at all. Nothing is left in the queue.
+    /// The lock was not acquired before the timeout. When the queue was last read, `ahead` contenders were ahead of the
+    /// caller, and `holder` was the first of them. Both are `nil` if the server never responded. The caller leaves no
+    /// znode in the queue.
     case timedOut(NodePath, ahead: Int?, holder: Holder?)
-    /// The calling task was cancelled before the lock was obtained. Nothing is left in the queue.
+    /// The calling task was cancelled before the lock was acquired. The caller leaves no znode in the queue.
     case cancelled(NodePath)
-    /// The lock was obtained, and lost before it was released. Work done under this token since then may clash with
-    /// that of the next holder.
+    /// The lock was acquired, but was lost before it was released. Work done with this token after the loss may
+    /// conflict with that of the next holder.
     case lost(NodePath, LossReason, token: FencingToken)
-    /// The lock was already released. The caller has no right to go on.
+    /// The lock has already been released, so the caller must not continue to use the protected resource.
     case released(NodePath)
-    /// The call did not wait, because the wait could never end. The caller runs in a body that holds the lock, or that
-    /// holds permits which the call itself or a waiter ahead of it needs.
+    /// The call failed without waiting, because the wait could never end. The caller is running in a body that holds
+    /// the lock, or that holds permits needed by this call or by a waiter ahead of it.
     case wouldDeadlock(NodePath, String)
-    /// The path belongs to a semaphore of `found` permits, or to no semaphore (`nil`), instead of one with `expected`
-    /// permits. Nothing is left in the queue. All programs that use a semaphore have to name the same number. To change
-    /// it in a rolling update, name both numbers (``DistributedSemaphore/init(_:permits:replacing:client:options:)``)
-    /// until the last of the old programs is gone.
+    /// The caller expected a semaphore with `expected` permits, but the path belongs to one with `found` permits, or is
+    /// not a semaphore (`nil`). The caller leaves no znode in the queue.
+    ///
+    /// All clients of a semaphore must specify the same number of permits. To change it in a rolling update, specify
+    /// both numbers (``DistributedSemaphore/init(_:permits:replacing:client:options:)``) until the last process with
+    /// the old number has exited.
     case permitsDisagree(NodePath, expected: Int, found: Int?)
-    /// The path belongs to a striped lock with the layout `found`, or to no striped lock (`nil`), instead of one with
-    /// the layout `expected`. Nothing is left in the queues. All programs that use a ``StripedLock`` have to name the
-    /// same number. To change it in a rolling update, name both numbers
-    /// (``StripedLock/init(_:stripes:replacing:client:options:)``) until the last of the old programs is gone.
+    /// The caller expected a striped lock with the layout `expected`, but the path has the layout `found`, or is not a
+    /// striped lock (`nil`). The caller leaves no znodes in the queues.
+    ///
+    /// All clients of a ``StripedLock`` must specify the same number of stripes. To change it in a rolling update,
+    /// specify both numbers (``StripedLock/init(_:stripes:replacing:client:options:)``) until the last process with the
+    /// old number has exited.
     case stripesDisagree(NodePath, expected: StripeLayout, found: StripeLayout?)
-    /// No contender in the queue has this token: the one that had it is gone. `holder` has the lock instead; `nil` if
-    /// the lock is free.
+    /// No contender in the queue has this token, because the one that had it has left. `holder` is the current holder,
+    /// or `nil` if the lock is free.
     case noContender(NodePath, token: FencingToken, holder: QueueEntry?)
-    /// This contender cannot be asked to give up, because its library would not tell it.
+    /// This contender cannot be revoked, because its client library would not deliver the request to it.
     case notRevocable(NodePath, Holder)
-    /// ZooKeeper refused, or could not be reached.
+    /// ZooKeeper rejected a request or could not be reached.
     case session(ZooKeeperError)
 }
 
-/// The holder of a lock, or the contender that is next to hold it.
+/// The holder of a lock, or the contender that will hold it next.
 public struct Holder: Hashable, Sendable, CustomStringConvertible {
-    /// The contender's znode. If somebody created it by hand as a persistent znode, it stays until somebody deletes it.
+    /// The contender's znode. If it was created manually as a persistent znode, it remains until it is deleted.
     public var node: NodePath
-    /// The contender's record, if it has one and it could be read in time.
+    /// The contender's owner record, if it has one and the record could be read in time.
     public var owner: Owner?
-    /// Explains a timeout: the requested lock that the caller itself holds. It is not part of the holder's identity.
+    /// The requested lock that the caller itself holds, which explains a timeout. It is ignored by `==` and hashing.
     var lockHeldByCaller: NodePath?
 
     /// Creates a holder, for tests.
@@ -84,17 +89,17 @@ public struct Holder: Hashable, Sendable, CustomStringConvertible {
 
 /// The reason why a lock was lost.
 public enum LossReason: Hashable, Sendable {
-    /// The servers heard nothing from the session for the session timeout, and deleted the lock's znode.
+    /// The ensemble received nothing from the client for a whole session timeout, and deleted the lock's znode.
     case sessionExpired
-    /// The servers did not confirm the session in time. Somebody else may already hold the lock.
+    /// The ensemble did not confirm the session in time. Another client may already hold the lock.
     case leaseExpired
-    /// Somebody deleted the lock's znode.
+    /// The lock's znode was deleted, for example by another client.
     case nodeDeleted
     /// The lock was held for longer than ``DistributedLock/Options/maximumHold``.
     case heldTooLong
-    /// The client was closed while the lock was held, or is about to close and waits only for the holder to stop.
+    /// The client was closed while the lock was held, or is about to close and is only waiting for the holder to stop.
     case clientClosed
-    /// The session ended in another way, with this code.
+    /// The session ended for another reason, which the error code identifies.
     case sessionEnded(ZooKeeperError.Code)
 
     init(_ code: ZooKeeperError.Code) {
@@ -112,7 +117,7 @@ extension LockError: CustomStringConvertible {
     private var text: String {
         switch self {
         case .timedOut(let path, let ahead, let holder):
-            "lock \(path): not obtained in time; " + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not answer")
+            "lock \(path): not acquired in time; " + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not respond")
                 + (holder.map { "; held by \($0)" } ?? "")
                 + (holder?.lockHeldByCaller.map { "; the calling task itself holds \($0), so it waited for itself" }
                     ?? "")
@@ -121,25 +126,25 @@ extension LockError: CustomStringConvertible {
         case .released(let path): "lock \(path): already released"
         case .wouldDeadlock(let path, let detail): "lock \(path): \(detail)"
         case .permitsDisagree(let path, let expected, let found):
-            "semaphore \(path): this program names \(expected) permits, but "
+            "semaphore \(path): this client specifies \(expected) permits, but "
                 + (found.map {
-                    "the path has \($0): name the same number everywhere. While programs with \($0) still run, "
-                        + "name both (`permits: \(expected), replacing: \($0)`; "
+                    "the path has \($0): use the same number in all clients. While clients that use \($0) are running, "
+                        + "specify both (`permits: \(expected), replacing: \($0)`; "
                         + "zklock run --permits \(expected) --replacing \($0)), "
-                        + "then change the path (`changePermits(of:to:)`; zklock change --permits \(expected) \(path))"
-                } ?? "this path is not a semaphore's: name another one, or delete it when nobody uses it")
+                        + "then update the path (`changePermits(of:to:)`; zklock change --permits \(expected) \(path))"
+                } ?? "the path is not a semaphore: use another path, or delete this one when it is no longer in use")
         case .stripesDisagree(let path, let expected, let found):
-            "striped lock \(path): this program names \(expected), but "
+            "striped lock \(path): this client specifies \(expected), but "
                 + (found.map {
-                    "the path has \($0): name the same number everywhere. While programs with \($0.count) still run, "
-                        + "name both (`stripes: \(expected.count), replacing: \($0.count)`), then change the path "
-                        + "(`changeStripes(of:to:)`; zklock change --stripes \(expected.count) \(path))"
-                } ?? "this path is not a striped lock's: name another one, or delete it when nobody uses it")
+                    "the path has \($0): use the same number in all clients. While clients that use \($0.count) are "
+                        + "running, specify both (`stripes: \(expected.count), replacing: \($0.count)`), then update "
+                        + "the path (`changeStripes(of:to:)`; zklock change --stripes \(expected.count) \(path))"
+                } ?? "the path is not a striped lock: use another path, or delete this one when it is no longer in use")
         case .noContender(let path, let token, let holder):
             "lock \(path): no contender has token \(token); "
                 + (holder.map { "it is held with token \($0.fencingToken) by \($0)" } ?? "it is free")
         case .notRevocable(let path, let holder):
-            "lock \(path): \(holder) cannot be asked to give up, because its library would not tell it: "
+            "lock \(path): \(holder) cannot be revoked, because its client library would not deliver the request: "
                 + "break the lock instead (`break(token:after:)`; zklock break)"
         case .session(let error): "\(error)"
         }

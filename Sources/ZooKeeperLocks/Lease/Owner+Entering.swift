@@ -15,12 +15,12 @@ extension Owner {
         var tail: [UInt8]
     }
 
-    /// The constant parts of the last record. Most processes use one label.
+    /// The constant part of the most recent record. One cache entry is enough, because most processes use one label.
     private static let template = Locked<Template?>(nil)
     private static let head = Array("{\"entered\":".utf8)
 
-    /// Returns the data of ``current(label:)``. It is written at every acquire and differs only in the time of entry,
-    /// which comes first. So the rest is encoded once.
+    /// Returns the encoded form of ``current(label:)``. A record is written on every acquire, and records differ only
+    /// in the `entered` timestamp, which comes first. The rest is therefore encoded once and cached.
     static func entering(label: String?, takesTurns: Bool = false) -> [UInt8] {
         let pid = getpid()
         let known = template.withLock { template in

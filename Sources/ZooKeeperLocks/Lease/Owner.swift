@@ -14,21 +14,21 @@ import Darwin
 
 /// The record that a contender stores in its znode, as JSON.
 public struct Owner: Hashable, Sendable, Codable {
-    /// The name of the machine that the contender's process runs on.
+    /// The name of the host on which the contender's process runs.
     public var host: String
-    /// The number of that process.
+    /// The ID of that process.
     public var pid: Int32
-    /// A description of the program; see ``DistributedLock/Options/label``.
+    /// A description of the application; see ``DistributedLock/Options/label``.
     public var label: String?
-    /// When the contender entered the queue, by its own clock, in milliseconds since 1970.
+    /// The time when the contender entered the queue according to its own clock, in milliseconds since 1970.
     public var entered: Int64
-    /// Data for others who look at the queue, in any format that they agree on; see
+    /// Application-defined data, in any format, for clients that inspect the queue; see
     /// ``DistributedLock/Options/payload``.
     public var payload: [UInt8]?
-    /// The request to give up, if somebody has made one; see ``DistributedLock/revoke(token:reason:)``.
+    /// The request to release the lock, if one has been made; see ``DistributedLock/revoke(token:reason:)``.
     public var revocation: RevocationRequest?
     /// Whether the tasks of the process share this contender and take turns
-    /// (``DistributedLock/Fairness/perProcess(maxConsecutive:linger:)``). Absent if they do not.
+    /// (``DistributedLock/Fairness/perProcess(maxConsecutive:linger:)``). `nil` if they do not.
     public var takesTurns: Bool?
 
     /// Creates a record, for tests.
@@ -45,15 +45,15 @@ public struct Owner: Hashable, Sendable, Codable {
         self.takesTurns = takesTurns
     }
 
-    /// The longest label, in UTF-8 bytes.
+    /// The maximum length of a label, in UTF-8 bytes.
     public static let maximumLabelLength = 4096
-    /// The largest payload, in bytes.
+    /// The maximum size of a payload, in bytes.
     public static let maximumPayloadLength = 65536
 
-    /// Reads a record. Returns `nil` if the data is something else, such as that of contenders that use another
-    /// library.
+    /// Decodes a record. Returns `nil` if the data is not a record, for example because another client library wrote
+    /// it.
     public init?(_ data: [UInt8]) {
-        // Longer than any record can be, even with every character escaped: this is something else.
+        // Skip decoding if the data is longer than any valid record, even one with every character escaped.
         guard data.count <= Self.maximumRecordLength,
             let owner = try? JSONDecoder().decode(Owner.self, from: Data(data))
         else { return nil }
@@ -86,8 +86,8 @@ public struct Owner: Hashable, Sendable, Codable {
     var data: [UInt8] {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        // There are only strings and numbers, so encoding cannot fail. Even with an empty record the contender would be
-        // valid.
+        // Encoding cannot fail, because the record has only strings and numbers. In any case, a contender with an empty
+        // record is still valid.
         return (try? encoder.encode(self)).map { [UInt8]($0) } ?? []
     }
 }
@@ -122,7 +122,7 @@ extension Owner {
 }
 
 extension Owner: CustomStringConvertible {
-    /// The host, the process and the label, safe for terminals and logs.
+    /// The host, process ID and label, sanitized for terminals and logs.
     public var description: String {
         ("\(host):\(pid)" + (label.map { " (\($0))" } ?? "")).plain
     }

@@ -14,7 +14,7 @@ extension ShutdownExemption {
     /// - Parameters:
     ///   - paths: The requested paths.
     ///   - client: The client that makes the request; `nil` if only ``fromService`` matters.
-    ///   - bodies: The bodies around the calling task.
+    ///   - bodies: The bodies that enclose the calling task.
     init(for paths: [NodePath], on client: ZooKeeperClient?, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing)
     {
         for enclosing in bodies {
@@ -22,8 +22,8 @@ extension ShutdownExemption {
             // An elected service receives the shutdown itself, so its waits end like those of any other service.
             if lease?.contender.configuration.bodyIsService == true { continue }
             let held = lease?.contender.driver.paths ?? (enclosing.body.holder as? ClaimedBatch).map { [$0.path] } ?? []
-            // An unstructured task that requests its starter's lock is the next holder, not a part of the current one.
-            // If it were exempt, a chain of such tasks would keep the shutdown from ever ending.
+            // An unstructured task that requests the lock of the body that started it is the next holder, not part of
+            // the current one. If it were exempt, a chain of such tasks could delay the shutdown indefinitely.
             guard enclosing.awaitsCurrentTask || !held.contains(where: paths.contains) else {
                 self = .none
                 continue

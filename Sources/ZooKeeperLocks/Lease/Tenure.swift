@@ -1,10 +1,10 @@
 import ZooKeeper
 
-/// The time for which something is held, from the grant until it is released or lost: its state, who is told of its
-/// events, and the timers that limit it.
+/// The state of a held resource from the grant until it is released or lost, including its event listeners and the
+/// timers that limit the hold.
 ///
-/// This is a value in the holder's own state. Its methods return whatever must not be done under the holder's lock; see
-/// ``Tenured``.
+/// This value is stored in the holder's own state, under the holder's mutex. Its methods return any work that must be
+/// done outside that mutex; see ``HeldResource``.
 struct Tenure<Event: TenureEvent>: Sendable {
     typealias LossHandler = @Sendable (LossReason) -> Void
     typealias Stream = AsyncStream<Event>.Continuation
@@ -12,23 +12,23 @@ struct Tenure<Event: TenureEvent>: Sendable {
     private(set) var loss: LossReason?
     private(set) var isReleased = false
     var bodyStage = BodyStage.notBegun
-    /// The latest event that is repeated to listeners that come later.
+    /// The latest sticky event, which is replayed to listeners that are added later.
     private(set) var lastingEvent: Event?
     private var streams: [Int: Stream] = [:]
     private var lossHandlers: [Int: LossHandler] = [:]
     private var releaseHandlers: [@Sendable () -> Void] = []
     private var lastKey = 0
     private var timers: [TimerThread.ID] = []
-    /// Set while somebody holds, until the loss or the release, whichever comes first.
+    /// Set while the resource is held, until it is lost or released.
     var hold: ObservedHold?
 
-    /// - Parameter lastingEvent: An event from before the grant.
+    /// - Parameter stickyEvent: A sticky event that occurred before the grant.
     init(lastingEvent: Event? = nil) { self.lastingEvent = lastingEvent }
 
     // MARK: Listeners
 
-    /// Adds a stream of events, and returns its key. Returns `nil` if the tenure is over; the caller then finishes the
-    /// stream.
+    /// Adds an event stream and returns its key. Returns `nil` if the hold has ended, in which case the caller must
+    /// finish the stream.
     mutating func add(_ stream: Stream) -> Int? {
         if let loss { stream.yield(.lost(loss)) }
         guard loss == nil, !isReleased else { return nil }
@@ -40,7 +40,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
 
     mutating func removeStream(_ key: Int) -> Stream? { streams.removeValue(forKey: key) }
 
-    /// Adds a handler for the loss. If the tenure was already lost, the caller has to call the handler itself.
+    /// Adds a loss handler. If the resource is already lost, the caller must call the handler itself.
     mutating func add(_ handler: @escaping LossHandler) -> (key: Int, loss: LossReason?) {
         lastKey += 1
         if loss == nil { lossHandlers[lastKey] = handler }
@@ -55,7 +55,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
         return !isReleased
     }
 
-    /// Returns the streams that `event` has to be sent to.
+    /// Stores `event` if it is sticky, and returns the streams to send it to.
     mutating func note(_ event: Event) -> [Stream] {
         if event.isLasting { lastingEvent = event }
         return Array(streams.values)
@@ -63,7 +63,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
 
     // MARK: End
 
-    /// The streams and handlers that have to be told of a loss.
+    /// The streams and handlers to notify of a loss.
     struct Loss: Sendable {
         let reason: LossReason
         fileprivate let streams: [Stream]
@@ -72,7 +72,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
 
         func tell() {
             hold?.ended(isLost: true)
-            // The streams come before the handlers, since one of these cancels the body, which may be waiting for this
+            // Notify the streams first, because one of the handlers cancels the body, which may be waiting for this
             // event.
             for stream in streams {
                 stream.yield(.lost(reason))
@@ -82,7 +82,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
         }
     }
 
-    /// Records the loss, and returns whom to tell. Returns `nil` if the tenure was already over.
+    /// Records the loss and returns the listeners to notify, or `nil` if the hold has already ended.
     mutating func recordLoss(_ reason: LossReason) -> Loss? {
         guard loss == nil, !isReleased else { return nil }
         loss = reason
@@ -90,7 +90,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
         return Loss(reason: reason, streams: Array(streams.values), handlers: Array(lossHandlers.values), hold: hold)
     }
 
-    /// What has to be finished, cancelled or called after a release.
+    /// The streams to finish, timers to cancel and handlers to call after a release.
     struct Release: Sendable {
         var streams: [Stream] = []
         var timers: [TimerThread.ID] = []
@@ -98,7 +98,7 @@ struct Tenure<Event: TenureEvent>: Sendable {
         var hold: ObservedHold?
     }
 
-    /// Records the release. Returns `nil` if it was recorded before.
+    /// Records the release. Returns `nil` if it has already been recorded.
     mutating func release() -> Release? {
         guard !isReleased else { return nil }
         isReleased = true
@@ -108,24 +108,24 @@ struct Tenure<Event: TenureEvent>: Sendable {
         return Release(streams: Array(streams.values), timers: timers, handlers: releaseHandlers, hold: hold)
     }
 
-    /// Keeps a timer until the release. Returns `false` if the release has already happened.
+    /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.
     mutating func keep(_ timer: TimerThread.ID) -> Bool {
         if !isReleased { timers.append(timer) }
         return !isReleased
     }
 }
 
-/// How far the work under a lease has come, including that of everything that has joined the lease. The work may end
-/// long before the lease does, since the caller's actor may be busy and the release late.
+/// The progress of the work under a lease, including all nested scopes that joined it. The work can end long before the
+/// lease does, because a busy actor can delay the caller's release.
 enum BodyStage: Sendable {
     case notBegun, running, over
 }
 
-/// An event in a ``Tenure``.
+/// An event that a ``HoldState`` delivers to its listeners.
 protocol TenureEvent: Sendable {
     static func lost(_ reason: LossReason) -> Self
     static func holdEnds(_ end: ContinuousClock.Instant) -> Self
-    /// Whether the event is repeated to listeners that come later.
+    /// Whether the event is replayed to listeners that are added later.
     var isLasting: Bool { get }
 }
 

@@ -1,19 +1,19 @@
 import ZooKeeper
 
-/// Something that is held for a time: a lock, a turn with it, or a batch of claims.
+/// A resource that is held for a period of time: a lock, a turn on a lock, or a claimed batch.
 protocol Tenured: AnyObject, Sendable {
     associatedtype Event: TenureEvent
 
     func withTenure<R: Sendable>(_ body: (inout Tenure<Event>) -> R) -> R
 
-    /// Ends the tenure before its release: gives up what it stands on, and calls ``tellLoss(_:)``.
+    /// Ends the hold before it is released, by giving up the underlying claim and calling ``notifyLoss(_:)``.
     func endEarly(_ reason: LossReason)
 
-    /// Gives to others what was held for longer than `limit` by a holder that was told to stop and did not.
+    /// Forcibly releases a resource whose holder exceeded `limit` and did not stop when it was notified.
     func takeAway(after limit: Duration)
 
-    // All types share one implementation of these. They are listed here so that the compiler specialises them for each
-    // type.
+    // All conforming types share one implementation of these members. They are requirements so that the compiler
+    // specializes them for each type.
     var isReleased: Bool { get }
     func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int
     func forgetLossHandler(_ key: Int)
@@ -23,7 +23,7 @@ protocol Tenured: AnyObject, Sendable {
 extension Tenured {
     var isReleased: Bool { withTenure { $0.isReleased } }
 
-    /// Calls `handler` once when the tenure ends by a loss, or at once if that has already happened.
+    /// Calls `handler` once when the resource is lost, or immediately if it already has been.
     @discardableResult
     func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int {
         let (key, loss) = withTenure { $0.add(handler) }
@@ -32,17 +32,17 @@ extension Tenured {
     }
 
     func forgetLossHandler(_ key: Int) {
-        // The handler is released outside the lock, together with everything that it refers to.
+        // Release the handler, and everything that it captures, outside the mutex.
         let handler = withTenure { $0.removeLossHandler(key) }
         _ = handler
     }
 
-    /// Calls `handler` once when the holder releases, or immediately if it already has.
+    /// Calls `handler` once when the resource is released, or immediately if it already has been.
     func onRelease(_ handler: @escaping @Sendable () -> Void) {
         if !withTenure({ $0.addReleaseHandler(handler) }) { handler() }
     }
 
-    /// Returns a stream of the events from now on, which ends with the tenure.
+    /// Returns a stream of future events, which finishes when the hold ends.
     func events() -> AsyncStream<Event> {
         let (stream, continuation) = AsyncStream.makeStream(of: Event.self)
         guard let key = withTenure({ $0.add(continuation) }) else {
@@ -57,12 +57,12 @@ extension Tenured {
         for stream in withTenure({ $0.note(event) }) { stream.yield(event) }
     }
 
-    /// Records a loss that has happened, and tells everybody, once. One of the handlers cancels the body.
+    /// Records a loss and notifies all listeners, at most once. One of the handlers cancels the body.
     func tellLoss(_ reason: LossReason) { withTenure { $0.recordLoss(reason) }?.tell() }
 
-    /// Ends the tenure by a release: finishes the streams, and cancels the timers.
+    /// Records the release, finishes the event streams and cancels the timers.
     ///
-    /// - Returns: `false` if the tenure was released before.
+    /// - Returns: `false` if the resource has already been released.
     func endTenure() -> Bool {
         guard let release = withTenure({ $0.release() }) else { return false }
         release.hold?.ended()
@@ -72,49 +72,50 @@ extension Tenured {
         return true
     }
 
-    /// Notes that somebody holds, so that the end of it is observed. It may have ended already.
+    /// Stores `hold` so that the end of the hold is recorded in the metrics. The hold may already have ended.
     func isHeld(as hold: ObservedHold?) {
         guard let hold else { return }
-        let isOver = withTenure { tenure in
-            guard tenure.loss == nil, !tenure.isReleased else { return true }
-            tenure.hold = hold
+        let hasEnded = withTenure { state in
+            guard state.loss == nil, !state.isReleased else { return true }
+            state.hold = hold
             return false
         }
-        if isOver { hold.ended(isLost: true) }
+        if hasEnded { hold.ended(isLost: true) }
     }
 
     // MARK: After a loss
 
-    /// The time that a holder has to stop if it is told at the last moment.
+    /// The time that a holder gets to stop if it is notified of a loss at the last moment.
     static var timeToStop: Duration { .seconds(1) }
 
-    /// Calls `remove` when the holder has had its time to stop, unless there is a body, whose end removes the znodes.
+    /// Calls `remove` once the holder has had time to stop. If a body has started, its end deletes the znodes instead.
     ///
-    /// Without this, a program that keeps what it has lost would block all others for as long as the session lives.
+    /// Without this cleanup, an application that retains a lost lease or batch would block all other contenders for as
+    /// long as its session is alive.
     func cleanUp(
         after reason: LossReason, validUntil: ContinuousClock.Instant, _ remove: @escaping @Sendable (Self) -> Void
     ) {
-        // ``takeAway(after:)`` follows after a time that the holder was told.
+        // In this case ``forceRelease(after:)`` cleans up instead, after the holder's grace period.
         guard reason != .heldTooLong else { return }
         schedule(at: max(validUntil, .now + Self.timeToStop)) { holder in
             if holder.withTenure({ $0.bodyStage }) == .notBegun { remove(holder) }
         }
     }
 
-    // MARK: Longest hold
+    // MARK: Maximum hold
 
-    /// Limits how long something is held, so that a holder that is alive but stuck does not block the others for ever.
+    /// Limits how long the resource is held, so that a holder that is alive but stuck cannot block others indefinitely.
     ///
-    /// The holder is warned when a tenth of `limit` is left, and the tenure ends at the limit. Another tenth later,
-    /// what is still held is taken away.
+    /// The holder is warned when 10% of `limit` remains, and the hold ends at the limit. After a further 10% of
+    /// `limit`, anything that is still held is forcibly released.
     func limitHold(to limit: Duration) {
         let limit = limit.bounded
         let end = ContinuousClock.now + limit
         schedule(at: end - limit / 10) { $0.tell(.holdEnds(end)) }
         schedule(at: end) { holder in
             holder.endEarly(.heldTooLong)
-            // This time counts from when the holder is told, since a process that was stopped has had no time to end
-            // anything.
+            // Start the grace period when the holder is notified, because a process that was paused has had no time to
+            // stop.
             holder.schedule(at: .now + limit / 10) { $0.takeAway(after: limit) }
         }
     }

@@ -1,7 +1,7 @@
-/// Stores an optional value in an allocation of its own, which exists only while there is a value.
+/// Stores an optional value in a separate heap allocation, which exists only while the value is not `nil`.
 ///
-/// Meant for large values that are nearly always absent. Ten thousand contenders may wait in one process, and none of
-/// them should reserve space for what hardly ever happens.
+/// Use it for large values that are almost always `nil`. A process can have ten thousand waiting contenders, and they
+/// should not each reserve space for a rare case.
 @propertyWrapper
 enum Boxed<Value: Sendable>: Sendable {
     case absent

@@ -1,8 +1,8 @@
 extension Duration {
-    /// Returns what is left of this timeout for a wait that began at `begin`.
+    /// Returns the part of this timeout that remains for a wait that started at `begin`.
     ///
-    /// A timeout of zero stays zero. Of any other, at least a millisecond is left, since a caller that came to wait
-    /// must not end up with a timeout of zero, which means not to wait.
+    /// A zero timeout stays zero. Any other timeout leaves at least one millisecond, because zero means "do not wait",
+    /// and a caller that intended to wait must not get that behaviour.
     func rest(since begin: ContinuousClock.Instant) -> Duration {
         self > .zero ? max(.milliseconds(1), self - (.now - begin)) : self
     }

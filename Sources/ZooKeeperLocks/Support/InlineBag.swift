@@ -1,7 +1,6 @@
-/// An unordered collection that stores up to three elements in the value itself.
+/// An unordered collection that stores up to three elements inline.
 ///
-/// Most of these collections have one to three elements. An array would need an allocation for them, with room for
-/// four.
+/// Most instances have one to three elements, for which an array would need a heap allocation with a capacity of four.
 struct InlineBag<Element> {
     private var first: Element?
     private var second: Element?

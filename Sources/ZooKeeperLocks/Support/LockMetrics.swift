@@ -5,10 +5,10 @@ import ZooKeeper
 internal import CoreMetrics
 #endif
 
-/// What the locks of one client count and time, by swift-metrics. There is nothing without the trait `MetricsSupport`,
-/// or while the program has no backend for metrics.
+/// The swift-metrics instruments for the locks of one client. They exist only if the `MetricsSupport` trait is enabled
+/// and the application has a metrics backend.
 ///
-/// No path is among the dimensions: there may be as many paths as customers.
+/// The lock's path is deliberately not a dimension, because an application may have one path per customer.
 final class LockMetrics: Sendable {
     #if MetricsSupport
     /// Retained so that clients created later share the gauges.
@@ -38,8 +38,8 @@ final class LockMetrics: Sendable {
     }
     #endif
 
-    /// Returns the metrics of all locks of `client`, which are created with the first one. They go to the client's
-    /// backend, or to the current one if the client was created without a backend.
+    /// Returns the metrics that all locks of `client` share, creating them on first use. They are reported to the
+    /// client's backend, or to the current backend if the client was created without one.
     static func of(_ client: ZooKeeperClient) -> LockMetrics? {
         #if MetricsSupport
         guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
@@ -55,7 +55,7 @@ final class LockMetrics: Sendable {
     }
 }
 
-/// One wait for a lock, from the moment at which it is asked for.
+/// Records the metrics and the span for one wait, starting when the lock is requested.
 struct ObservedWait {
     enum Outcome: String, CaseIterable {
         case acquired
@@ -79,15 +79,15 @@ struct ObservedWait {
     private let observed: (metrics: LockMetrics, start: Uptime)?
     #endif
 
-    init(_ entrance: QueueEntrance) {
-        span = LockSpan("zookeeper.lock.wait", entrance.path)
+    init(_ lockQueue: QueueEntrance) {
+        span = LockSpan("zookeeper.lock.wait", lockQueue.path)
         #if MetricsSupport
-        observed = entrance.metrics.map { ($0, .now) }
+        observed = lockQueue.metrics.map { ($0, .now) }
         observed?.metrics.waiting.increment()
         #endif
     }
 
-    /// - Parameter isHandover: Whether somebody else had the lock before.
+    /// - Parameter isHandover: Whether the caller had to wait for a previous holder.
     func ended(with lease: Lease, isHandover: Bool) {
         span?.end(lease.fencingToken)
         #if MetricsSupport
@@ -112,7 +112,7 @@ struct ObservedWait {
     #endif
 }
 
-/// The time for which somebody holds a lock or a batch.
+/// Records the metrics for one hold of a lock or a batch.
 struct ObservedHold: Sendable {
     #if MetricsSupport
     private let metrics: LockMetrics

@@ -4,8 +4,8 @@ import ZooKeeper
 internal import Tracing
 #endif
 
-/// A span for a wait or for what is done under a lock, by swift-distributed-tracing. There is none without the trait
-/// `DistributedTracingSupport`, or while the program has no tracer.
+/// A swift-distributed-tracing span for a wait, or for the work done under a lock. Spans are created only if the
+/// `DistributedTracingSupport` trait is enabled and the application has a tracer.
 final class LockSpan: Sendable {
     #if DistributedTracingSupport
     private let span: any Span
@@ -58,7 +58,7 @@ final class LockSpan: Sendable {
         span.end()
     }
 
-    /// Starts a body whose own spans are within this one.
+    /// Starts a body whose spans become children of this span.
     func around(_ start: () -> Task<Void, any Error>) -> Task<Void, any Error> {
         ServiceContext.$current.withValue(span.context, operation: start)
     }

@@ -1,8 +1,8 @@
 import ZooKeeper
 
-/// How long a recipe goes on asking servers that do not answer.
+/// How long a recipe keeps retrying a request while the server does not respond.
 enum Patience: Sendable {
-    /// One answer, for callers that do not wait for other processes.
+    /// No retries, for callers that do not wait for other processes.
     case oneAnswer
     case until(ContinuousClock.Instant)
     case unlimited
@@ -18,19 +18,19 @@ enum Patience: Sendable {
 
     var deadline: ContinuousClock.Instant? { if case .until(let deadline) = self { deadline } else { nil } }
 
-    /// Asks again while the servers do not answer, and throws errors as a lock does. Gives up if the service of the
-    /// calling task is asked to shut down, unless something is held.
+    /// Runs `request`, retrying while the server does not respond, and converts failures to ``LockError``. Stops
+    /// retrying when the calling task's service begins a graceful shutdown, unless the task holds a lock or a batch.
     ///
     /// - Parameters:
     ///   - path: The path of the recipe.
-    ///   - lock: The path of the lock that the caller waits for; `nil` for `path`.
+    ///   - lock: The path of the lock that the caller is waiting for, or `nil` to use `path`.
     func ask<R>(
-        about path: NodePath, lock: NodePath? = nil, _ question: () async throws(ZooKeeperError) -> R
+        about path: NodePath, lock: NodePath? = nil, _ request: () async throws(ZooKeeperError) -> R
     ) async throws(LockError) -> R {
         while true {
             if case .whileHeld(let lease) = self { try lease.checkHeld() }
             do throws(ZooKeeperError) {
-                return try await ZooKeeperClient.answering(by: deadline, question)
+                return try await ZooKeeperClient.answering(by: deadline, request)
             } catch {
                 if error.code == .cancelled { throw .cancelled(path) }
                 guard error.isRetriable else { throw .session(error) }

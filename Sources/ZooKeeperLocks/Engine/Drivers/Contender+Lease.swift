@@ -2,7 +2,7 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// What a lease asks of its contender.
+/// The operations that a lease delegates to its contender.
 extension Contender: LeaseHolder {
     var contender: Contender { self }
 
@@ -10,7 +10,7 @@ extension Contender: LeaseHolder {
         state.withLock { body(&$0.tenure) }
     }
 
-    /// The instant until which the session that the lease depends on is guaranteed to live.
+    /// The instant until which the lease's session is guaranteed to be alive.
     var validUntil: ContinuousClock.Instant {
         guard let grant = state.withLock({ $0.grant }) else { return .now }
         return grant.session.validUntil(confirmed: configuration.waitsForConfirmedLease)?.instant ?? grant.time.instant
@@ -22,52 +22,51 @@ extension Contender: LeaseHolder {
             return (state.tenure.loss, state.tenure.isReleased, state.grant?.session)
         }
         if loss != nil || isReleased { return loss }
-        // Called in inner loops, and at each turn in the process, so the usual case comes first.
+        // Check the common case first, because this method runs in inner loops and on every turn within the process.
         if let until = session?.validUntil(confirmed: configuration.waitsForConfirmedLease), Uptime.now < until {
             return nil
         }
         guard ContinuousClock.now >= validUntil else { return nil }
-        // Once one caller has seen that the lease is over, it stays over for everybody.
+        // Record the expiry, so that once one caller has seen it, the lease stays expired for all callers.
         endEarly(.leaseExpired)
         return withTenure(\.loss) ?? .leaseExpired
     }
 
     func endEarly(_ reason: LossReason) { driver.endLease(reason) }
 
-    /// Proves that the lease is held, by one write that a quorum agrees to and that checks for the contender's own
-    /// znodes.
+    /// Verifies that the lease is held, with one quorum write that checks that the contender's znodes exist.
     ///
-    /// The write changes nothing. So if the connection is lost before the answer arrives, the write is repeated in the
-    /// next connection, as long as the request timeout has not passed and the lease has not ended.
+    /// The write changes nothing, so it is safe to retry. If the connection is lost before the response arrives, the
+    /// write is retried on the next connection until the request timeout passes or the lease ends.
     func prove() async -> RequestResult {
         guard let session else { return .failure(RequestFailure(.sessionExpired)) }
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         while true {
             let nodes = nodes
-            // Without a connection, the lease may end long before the request timeout has passed.
+            // While the client is disconnected, the lease can expire long before the request times out.
             let result = await session.perform(
                 .commit(nodes.map { .check($0, version: nil) }), deadline: min(deadline, max(validUntil, .now)))
             guard case .failure(let failure) = result else { return result }
             if failure.code == .noNode {
                 driver.missed(nodes[failure.failedOperation ?? 0])
-                // A reader's node may have taken the place of the writer's. The answer to the downgrade tells.
+                // A downgrade may have replaced the writer's znode with a reader's. Wait for its response to find out.
                 if let downgrade = state.withLock(\.downgrade), await downgrade.valueUnlessCancelled() == nil {
                     return .failure(RequestFailure(.cancelled))
                 }
                 if self.nodes != nodes { continue }
             }
-            let isWorthwhile = [.connectionLost, .requestTimedOut].contains(failure.code) && lossByNow(nil) == nil
-            guard isWorthwhile, ContinuousClock.now < deadline else { return result }
+            let shouldRetry = [.connectionLost, .requestTimedOut].contains(failure.code) && lossByNow(nil) == nil
+            guard shouldRetry, ContinuousClock.now < deadline else { return result }
         }
     }
 
     /// The session that the lease depends on.
     var session: Session? { state.withLock { $0.grant?.session } }
 
-    /// The znode by which the contender holds the lock.
+    /// The znode with which the contender holds the lock.
     var node: NodePath { state.withLock { $0.grant?.own }.map { path.appending(unchecked: $0.name) } ?? path }
 
-    /// The znodes in all queues, if there are several.
+    /// The contender's znodes, one for each queue.
     var nodes: [NodePath] { [node] + state.withLock { $0.grant?.others ?? [] } }
 
     /// Downgrades the writer that holds the lock to a reader.
@@ -78,9 +77,11 @@ extension Contender: LeaseHolder {
             state.downgrade = promise
             return true
         }
-        guard isFirst else { return .failure(RequestFailure(.invalidArgument, detail: "a downgrade is under way")) }
+        guard isFirst else {
+            return .failure(RequestFailure(.invalidArgument, detail: "a downgrade is already in progress"))
+        }
         driver.downgrade()
-        // A machine that has ended answers nobody.
+        // A machine that has ended does not respond to the request, so fail it here.
         if driver.isEnded { downgraded(.failure(RequestFailure(.noNode))) }
         return await promise.value()
     }
@@ -88,43 +89,43 @@ extension Contender: LeaseHolder {
     func takeAway(after limit: Duration) {
         guard !driver.isEnded, requestRelease(), withTenure(\.bodyStage) != .over else { return }
         client.configuration.logger.report(
-            .error, "a holder held a lock for too long and did not stop: the lock is taken away",
+            .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
     }
 
     // MARK: Release
 
-    /// Releases the lock once. All callers wait for the same release, unless the options say that nobody waits.
+    /// Releases the lock once. All callers wait for that same release, unless `awaitsRelease` is `false`.
     func release() async {
         requestRelease()
         guard configuration.awaitsRelease else { return }
         await withUnsafeContinuation { waiter in
-            let isOver = state.withLock { state in
+            let isComplete = state.withLock { state in
                 if !state.isReleaseOver { state.releases.append(waiter) }
                 return state.isReleaseOver
             }
-            if isOver { waiter.resume() }
+            if isComplete { waiter.resume() }
         }
     }
 
     @discardableResult
     func requestRelease() -> Bool {
-        // The tenure ends first, since the clean-up may take longer than the lease.
+        // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
         guard endTenure() else { return false }
         driver.release()
-        // The release is usually over by then, and needs no timer of its own.
-        session?.putOff { [self] in endReleaseLater() }
+        // Defer setting the timer. The release usually completes in the meantime, and then needs no timer.
+        session?.putOff { [self] in scheduleCleanupTimeout() }
         return true
     }
 
-    private func endReleaseLater() {
+    private func scheduleCleanupTimeout() {
         guard !state.withLock(\.isReleaseOver) else { return }
         TimerThread.shared.schedule(at: .now + Self.patience - Session.whileToPutOff) { [weak self] in
             self?.driver.endPatience()
         }
     }
 
-    /// Resumes the callers that wait for the release.
+    /// Resumes the callers that are waiting for the release.
     func endRelease() {
         let waiters = state.withLock { state in
             state.isReleaseOver = true
@@ -135,10 +136,10 @@ extension Contender: LeaseHolder {
     }
 }
 
-/// What the tasks of a process ask of a contender that they share.
+/// Support for a contender that the tasks of a process share.
 extension Contender {
-    /// Returns the position of a task that has `ahead` tasks ahead of it in this process, which holds the lock. The
-    /// fencing token is incomplete, since it is not known which turn the task will get.
+    /// Returns the position of a task that waits behind `ahead` other tasks while this process holds the lock. The
+    /// fencing token has no turn number, because the task's turn is not known yet.
     func position(ahead: Int) -> QueuePosition {
         let czxid = state.withLock { $0.grant?.own.czxid } ?? 0
         return QueuePosition(node: node, fencingToken: FencingToken(rawValue: czxid), ahead: ahead, predecessor: nil)

@@ -2,32 +2,31 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// One attempt to get a lock: the wait, and the lease that may come of it.
+/// One attempt to acquire a lock. It covers the wait and, if the lock is granted, the lease.
 ///
-/// A ``ContenderDriver`` takes the contender through one queue or several, and reports the outcome. Contender and
-/// driver keep each other alive until nothing of the contender is left in any queue, even if nobody else refers to
-/// them.
+/// A ``ContenderDriver`` moves the contender through one or more queues and reports the outcome. The contender and its
+/// driver retain each other until the contender has left every queue, even if there are no other references to them.
 final class Contender: Sendable {
     /// The outcome of the wait.
     enum Outcome: Sendable {
         case granted(Grant)
-        // Indirect, since every contender reserves space for the outcome, and hardly any leaves without a lock.
+        // Indirect because every contender reserves space for its outcome, and very few exit without the lock.
         indirect case departed(Departed)
     }
 
     struct Grant: Sendable {
-        /// The znode by which the contender holds the lock. If there are several queues, the one in the first queue.
+        /// The znode with which the contender holds the lock. With several queues, this is the znode in the first one.
         var own: QueueMachine.Own
         /// The znodes in the other queues.
         var others: [NodePath] = []
-        /// Changes when a writer becomes a reader.
+        /// Changes when a writer is downgraded to a reader.
         var claim: Claim
         /// The session that the lease depends on.
         let session: Session
         let time = Uptime.now
     }
 
-    /// Why a contender has left without a lock, and which path the reason concerns.
+    /// The reason why a contender exited without the lock, and the path that the reason applies to.
     struct Departed: Sendable {
         var reason: QueueMachine.Departure
         var ahead: QueueView.Ahead?
@@ -35,22 +34,22 @@ final class Contender: Sendable {
     }
 
     struct State: Sendable {
-        /// The task that waits for the outcome. A bare continuation, since ten thousand tasks may wait.
+        /// The task waiting for the outcome. A bare continuation saves memory, as ten thousand tasks may be waiting.
         var waiter: UnsafeContinuation<Void, Never>?
-        /// Ends the wait when its time is up.
+        /// Ends the wait when the timeout expires.
         var timer: TimerThread.ID?
         var outcome: Outcome?
         var tenure = Tenure<LeaseEvent>()
         var downgrade: Promise<Result<Void, RequestFailure>>?
-        /// The callers that wait for the release.
+        /// The callers that are waiting for the release.
         var releases: [UnsafeContinuation<Void, Never>] = []
-        /// Whether callers of a release can go on.
+        /// Whether callers of `release()` can stop waiting.
         var isReleaseOver = false
 
         var grant: Grant? { if case .granted(let grant) = outcome { grant } else { nil } }
     }
 
-    /// What a contender reports to the tasks of a process that share it.
+    /// A notification from a shared contender to the tasks of the process that share it.
     enum Report: Sendable {
         case concluded(Outcome)
         case happened(LeaseEvent)
@@ -67,10 +66,10 @@ final class Contender: Sendable {
     let state = Locked(State())
 
     init(
-        _ entrance: QueueEntrance, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
+        _ lockQueue: QueueEntrance, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
         onReport: (@Sendable (Report) -> Void)? = nil
     ) {
-        self.entrance = entrance
+        self.entrance = lockQueue
         self.driver = driver
         self.onlyIfAvailable = onlyIfAvailable
         self.outlastsDraining = outlastsDraining
@@ -78,7 +77,7 @@ final class Contender: Sendable {
         driver.serve(self)
     }
 
-    /// How long a caller that gives up or releases waits for the clean-up while there is a connection.
+    /// How long a caller that stops waiting or releases the lock waits for the cleanup while the client is connected.
     static let patience = Duration.seconds(1)
 
     var client: ZooKeeperClient { entrance.client }
@@ -89,46 +88,46 @@ final class Contender: Sendable {
 
     /// Enters the queue, and resumes `waiter` when there is an outcome.
     ///
-    /// - Parameter timeout: The longest time to wait. Zero takes the lock only if it is free; the client's request
-    ///   timeout is the limit in that case.
+    /// - Parameter timeout: The maximum time to wait. With zero, the lock is acquired only if it is free, and the
+    ///   client's request timeout limits the wait.
     @inline(never) func wait(_ waiter: UnsafeContinuation<Void, Never>, within timeout: Duration?) {
         let limit = timeout == .zero ? client.configuration.requestTimeout : timeout
-        let isOver = state.withLock { state in
+        let hasOutcome = state.withLock { state in
             guard state.outcome == nil else { return true }
             state.waiter = waiter
             return false
         }
-        if isOver { waiter.resume() } else if let limit { giveUp(after: limit) }
-        // This includes a contender that was given up before it entered, so that its machine comes to an end.
+        if hasOutcome { waiter.resume() } else if let limit { scheduleTimeout(after: limit) }
+        // Enter even if the wait has already been abandoned, so that the machine reaches its final state.
         driver.enterQueue()
     }
 
-    private func giveUp(after limit: Duration) {
+    private func scheduleTimeout(after limit: Duration) {
         let timer = TimerThread.shared.schedule(at: .now + limit.bounded) { [weak self] in
             self?.giveUp(.timedOut)
         }
-        let isOver = state.withLock { state in
+        let hasOutcome = state.withLock { state in
             state.timer = timer
             return state.outcome != nil
         }
-        if isOver { TimerThread.shared.cancel(timer) }
+        if hasOutcome { TimerThread.shared.cancel(timer) }
     }
 
-    func giveUp(_ departure: QueueMachine.Departure) {
-        driver.giveUp(departure)
+    func giveUp(_ reason: QueueMachine.Departure) {
+        driver.giveUp(reason)
         TimerThread.shared.schedule(at: .now + Self.patience) { [weak self] in self?.driver.endPatience() }
     }
 
-    /// Ends the wait or the lease, as the stage of the client's shutdown requires.
+    /// Ends the wait or the lease, depending on the stage of the client's shutdown.
     func clientShutsDown(_ stage: ShutdownStage) {
         if stage == .closing || !outlastsDraining { giveUp(.shuttingDown) }
         onReport?(.clientShutsDown)
         if stage == .closing { driver.endLease(.clientClosed) }
     }
 
-    /// Records the outcome. Only the first one counts.
+    /// Records the outcome of the wait. Later outcomes are ignored.
     ///
-    /// - Returns: The task that waits for the outcome. The driver resumes it when it has nothing left to do.
+    /// - Returns: The task that is waiting for the outcome. The driver resumes it once the machine is idle.
     func conclude(_ outcome: Outcome) -> UnsafeContinuation<Void, Never>? {
         let (isFirst, waiter, timer) = state.withLock {
             state -> (Bool, UnsafeContinuation<Void, Never>?, TimerThread.ID?) in
@@ -142,7 +141,7 @@ final class Contender: Sendable {
         if let onReport {
             onReport(.concluded(outcome))
         } else if case .granted = outcome, let limit = configuration.maximumHold {
-            // The time counts from the grant, not from when the task resumes, since that task may be the one that is
+            // Measure the hold from the grant rather than from when the task resumes, because that task may itself be
             // stuck.
             limitHold(to: limit)
         }
@@ -151,18 +150,18 @@ final class Contender: Sendable {
 
     // MARK: Outcome
 
-    /// Returns the lease; `nil` if there is none.
+    /// Returns the lease, or `nil` if the lock was not granted.
     @inline(never) func lease(file: String, line: Int) -> Lease? {
         guard let grant = state.withLock({ $0.grant }) else { return nil }
         return Lease(of: self, token: FencingToken(rawValue: grant.own.czxid), file: file, line: line)
     }
 
-    /// Why the contender has left without a lock; `nil` if it has not left.
+    /// The reason why the contender exited without the lock, or `nil` if it has not done so.
     var departed: Departed? {
         if case .departed(let departed) = state.withLock({ $0.outcome }) { departed } else { nil }
     }
 
-    /// Returns the error for a wait that was in vain.
+    /// Returns the error for a wait that did not acquire the lock.
     @inline(never) func error() async -> LockError {
         guard let departed else { return .cancelled(path) }
         let path = departed.path
@@ -175,8 +174,8 @@ final class Contender: Sendable {
             return .permitsDisagree(path, expected: entrance.policy.permits ?? 0, found: found)
         case .stripesDisagree(let expected, let found):
             return .stripesDisagree(path, expected: expected, found: found)
-        case .neverGranted(let deadEnd):
-            return entrance.error(deadEnd)
+        case .neverGranted(let reason):
+            return entrance.error(reason)
         case .timedOut where onlyIfAvailable:
             return entrance.noAnswer(on: path)
         case .timedOut, .unavailable, .released:
@@ -185,22 +184,22 @@ final class Contender: Sendable {
         }
     }
 
-    /// Returns the head of the queue if the servers tell it within half a second, since the caller's time is already
-    /// up.
+    /// Returns the contender at the head of the queue. Allows only half a second to read its owner record, because the
+    /// caller's timeout has already expired.
     func holder(_ ahead: QueueView.Ahead?, _ path: NodePath) async -> Holder? {
         guard let ahead, ahead.count > 0 else { return nil }
         let head = path.appending(unchecked: ahead.head)
         return Holder(node: head, owner: await client.data(of: head, within: .milliseconds(500)).flatMap(Owner.init))
     }
 
-    // MARK: Reports of the driver
+    // MARK: Driver callbacks
 
     func happened(_ event: LeaseEvent) {
         tell(event)
         onReport?(.happened(event))
     }
 
-    /// - Parameter result: The reader's node that has taken the place of the writer's.
+    /// - Parameter result: The reader's znode that replaced the writer's, or the reason why the downgrade failed.
     func downgraded(_ result: Result<QueueMachine.Own, RequestFailure>) {
         let promise = state.withLock { state in
             if case .success(let own) = result, var grant = state.grant {

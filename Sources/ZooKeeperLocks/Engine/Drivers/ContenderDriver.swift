@@ -1,8 +1,8 @@
 import ZooKeeper
 
-/// Takes a contender through one queue, or through several at once.
+/// Moves a contender through one queue, or through several queues at the same time.
 ///
-/// Every driver is a ``MachineDriver``, but a contender does not need to know for which machine.
+/// Every driver is a ``MachineDriver``. This protocol hides the type of the machine from the contender.
 protocol ContenderDriver: AnyObject, Sendable {
     /// The paths of the queues.
     var paths: [NodePath] { get }
@@ -10,13 +10,13 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Sets the contender that the driver works for.
     func serve(_ contender: Contender)
 
-    /// Enters the queue in the client's current session, or else in the next one.
+    /// Enters the queue in the client's current session, or in the next session if there is no current one.
     func enterQueue()
 
     /// Leaves the queue, unless the lock is held.
     func giveUp(_ reason: QueueMachine.Departure)
 
-    /// Lets callers that have given up or released go on while the clean-up is still under way.
+    /// Resumes callers that have stopped waiting or released the lock, although the cleanup is still in progress.
     func endPatience()
 
     func release()
@@ -24,22 +24,22 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Ends a lease that can no longer be trusted.
     func endLease(_ reason: LossReason)
 
-    /// Reports that a znode by which the lock is held was found to be gone.
+    /// Reports that one of the znodes with which the lock is held no longer exists.
     func missed(_ node: NodePath)
 
     /// Downgrades the writer that holds the lock to a reader.
     func downgrade()
 
-    /// Runs `body` when the machine has nothing left to do: at once, or later on the thread that keeps the machine
-    /// busy.
+    /// Runs `body` when the machine is idle. If it is busy, `body` runs later on the thread that is processing its
+    /// events.
     func whenAtRest(_ body: @escaping @Sendable () -> Void)
 
-    /// Whether nothing of the contender is left in any queue.
+    /// Whether the contender has left every queue.
     var isEnded: Bool { get }
 
-    /// How many contenders were ahead when the contender last looked, and which one was the head; `nil` before that.
+    /// The number of contenders ahead and the head of the queue, as of the latest listing; `nil` before the first one.
     var lastLook: QueueView.Ahead? { get }
 
-    /// Whether the contender had to wait for others.
+    /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }
 }

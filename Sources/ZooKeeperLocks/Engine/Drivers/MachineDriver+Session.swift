@@ -1,6 +1,6 @@
 import ZooKeeper
 
-/// Entering the queue, once in each session, and passing on what happens to the session.
+/// Enters the queue once in each session, and forwards session events to the machine.
 extension MachineDriver {
     func enterQueue() {
         let wait = client.whenSession { [self] session in
@@ -18,7 +18,7 @@ extension MachineDriver {
     }
 
     private func enterQueue(in session: Session) {
-        if let (path, name) = obstacle(in: session) { return remove(name, at: path, in: session) }
+        if let (path, name) = blockingOrphan(in: session) { return remove(name, at: path, in: session) }
         let entry = SessionEntry(self, session)
         let (previous, previousObserver) = withCore { core in
             defer {
@@ -37,21 +37,21 @@ extension MachineDriver {
         let uuid = entrance.policy.naming.identifier(RandomUUID.next())
         post(
             .enter(uuid: uuid, isConnected: link == .connected, isVacant: countsOnVacancy(session)), of: entry)
-        // The session may have ended before the observer was there.
+        // The session may have ended before the observer was registered.
         if case .ended(let code) = link { post(.sessionEnded(code), of: entry) }
-        while let event = nextEarlyNews(of: entry) { tell(event, of: entry) }
+        while let event = nextBufferedEvent(of: entry) { deliver(event, of: entry) }
     }
 
-    /// Returns the znode of an earlier contender that could not be removed, and that this one would wait for.
-    private func obstacle(in session: Session) -> (path: NodePath, name: String)? {
-        let (remains, policy) = (session.remains, entrance.policy)
-        guard !remains.isEmpty else { return nil }
+    /// Returns an orphaned znode that would block this contender. An earlier contender left it when its delete failed.
+    private func blockingOrphan(in session: Session) -> (path: NodePath, name: String)? {
+        let (orphans, policy) = (session.remains, entrance.policy)
+        guard !orphans.isEmpty else { return nil }
         for path in paths {
-            let contenders = (remains[path] ?? []).compactMap { ContenderName($0) }
+            let contenders = (orphans[path] ?? []).compactMap { ContenderName($0) }
             let first = contenders.first { policy.isInTheWay($0, entrance.configuration.rules) }
             guard let first else { continue }
             if let permits = policy.permits, case .permits(let count) = policy.claim {
-                // There may be enough others.
+                // The remaining permits may be enough for this request.
                 guard contenders.reduce(count, { $0 + policy.weight($1) }) > permits else { continue }
             }
             return (path, first.string)
@@ -59,7 +59,7 @@ extension MachineDriver {
         return nil
     }
 
-    /// Tries once more to remove what an earlier contender has left behind, and then enters the queue.
+    /// Retries the delete of an earlier contender's orphaned znode, and then enters the queue.
     private func remove(_ name: String, at path: NodePath, in session: Session) {
         let node = path.appending(unchecked: name)
         session.submit(.delete(node, version: nil), deadline: deadline) { [self] deleted in
@@ -67,21 +67,21 @@ extension MachineDriver {
                 if deleted.isRemoval { session.hasRemoved(name, at: path) }
                 return enterQueue()
             }
-            // The servers look at the right first, and the znode may be gone.
+            // The server checks the permission first, so the znode may already have been deleted.
             session.submit(.exists(node, watch: nil), deadline: deadline) { [self] found in
                 switch found {
                 case .failure(let failure) where failure.code == .noNode: session.hasRemoved(name, at: path)
                 case .failure(let failure) where failure.code != .notAuthorized: break
-                case .success, .failure: return post(.giveUp(.failed(.remains(at: path), operation: "acquire")))
+                case .success, .failure: return post(.giveUp(.failed(.blockedByOrphan(at: path), operation: "acquire")))
                 }
                 enterQueue()
             }
         }
     }
 
-    /// Returns the next event that the session reported before the machine knew of the entry. When there are no more,
-    /// later events go to the machine directly.
-    private func nextEarlyNews(of entry: Entry) -> Session.Event? {
+    /// Returns the next session event that was buffered before the machine knew of the entry. Once the buffer is empty,
+    /// later events go directly to the machine.
+    private func nextBufferedEvent(of entry: Entry) -> Session.Event? {
         withCore { core in
             guard core.entry === entry, let event = core.earlyNews?.first else {
                 if core.entry === entry { core.earlyNews = nil }
@@ -94,16 +94,16 @@ extension MachineDriver {
 
     fileprivate func sessionChanged(_ event: Session.Event, of entry: Entry) {
         let isEarly = withCore { core in
-            // A shutdown has to be known before the contender enters, or else it may be granted the lock at once.
+            // Deliver a shutdown before the contender enters the queue, or it could be granted the lock immediately.
             if case .shuttingDown = event { return false }
             guard core.entry === entry, core.earlyNews != nil else { return false }
             core.earlyNews?.append(event)
             return true
         }
-        if !isEarly { tell(event, of: entry) }
+        if !isEarly { deliver(event, of: entry) }
     }
 
-    private func tell(_ event: Session.Event, of entry: Entry) {
+    private func deliver(_ event: Session.Event, of entry: Entry) {
         switch event {
         case .connected:
             post(.connected, of: entry)
@@ -116,8 +116,8 @@ extension MachineDriver {
         }
     }
 
-    /// Keeps the watch, to forget it in the end. If the entry is already over, forgets the watch at once and returns
-    /// `false`.
+    /// Stores a watch so that it can be removed when the contender ends. If the entry is no longer current, removes the
+    /// watch immediately and returns `false`.
     func keep(_ watch: WatchID, of entry: Entry) -> Bool {
         let isCurrent = withCore { core in
             if core.entry === entry { core.watches.add(watch) }
@@ -127,8 +127,9 @@ extension MachineDriver {
         return isCurrent
     }
 
-    /// Does the same with a watch on a whole queue, and forgets the previous one on it: the new listing shows whatever
-    /// that one would have reported. Otherwise there would be one more for each contender that comes or goes.
+    /// Like `trackWatch(_:of:)`, but for a watch on a queue's children. Also removes the previous watch on that queue,
+    /// because the new listing shows every change that it would have reported. Otherwise, one watch would accumulate
+    /// for each contender that joins or leaves.
     func keepListWatch(_ watch: WatchID, ofQueue queue: Int, of entry: Entry) -> Bool {
         let (isCurrent, previous) = withCore { core -> (Bool, WatchID?) in
             guard core.entry === entry else { return (false, nil) }
@@ -138,7 +139,7 @@ extension MachineDriver {
         return isCurrent
     }
 
-    /// Lets go of the session and the contender when nothing of the contender is left in the queue.
+    /// Drops the references to the session and the contender after the contender has left the queue.
     func end() {
         let (contender, entry, observer, sessionWait, watches, listWatches) = withCore { core in
             defer {
@@ -152,8 +153,8 @@ extension MachineDriver {
         if let sessionWait { client.stopWaitingForSession(sessionWait) }
         if entrance.policy.claim == .write { contender?.downgraded(.failure(RequestFailure(.noNode))) }
         contender?.endRelease()
-        // Watches must not pile up: the predecessor's node may exist for a long time while many contenders come and go
-        // behind it.
+        // Remove the watches so that they do not accumulate. A predecessor's znode can exist for a long time while many
+        // contenders join and leave behind it.
         guard let session = entry?.session else { return }
         watches.forEach { session.forgetWatch($0) }
         for watch in listWatches { session.forgetWatch(watch) }
@@ -162,17 +163,17 @@ extension MachineDriver {
 }
 
 extension RequestFailure {
-    /// The failure of a contender that would wait for an earlier one of the same client, which could not be removed.
-    fileprivate static func remains(at path: NodePath) -> RequestFailure {
+    /// The failure of a contender that would be blocked by an orphaned znode that its own client cannot delete.
+    fileprivate static func blockedByOrphan(at path: NodePath) -> RequestFailure {
         RequestFailure(
             .notAuthorized,
-            detail: "an earlier contender of this client is still there, since the client may not remove it: it needs "
-                + "the right 'delete' on \(path)")
+            detail: "the znode of an earlier contender of this client could not be deleted and blocks the queue: "
+                + "grant the client the 'delete' permission on \(path)")
     }
 }
 
 extension RequestResult {
-    /// Whether this answer to a deletion shows that the znode is gone.
+    /// Whether this response to a delete shows that the znode no longer exists.
     fileprivate var isRemoval: Bool {
         if case .failure(let failure) = self { failure.code == .noNode } else { true }
     }

@@ -18,18 +18,18 @@ extension MachineDriver {
     }
 
     /// Lists a queue and watches its children.
-    func listAndWatch(_ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    func listAndWatch(_ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
         let path = path(ofQueue: queue)
         do {
             let watch = try entry.session.reserveWatch(
                 on: path, child: QueueMachine.allChildren, by: .children, handler: watchHandler(in: queue, entry))
             guard keepListWatch(watch, ofQueue: queue, of: entry) else { return }
-            let request = question.request(on: path, .init(acl: configuration.acl), watch: watch)
+            let request = queueRequest.request(on: path, .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
-                entry.post(.inQueue(queue, question.event(result.map { .init($0, in: entry.session.id) })))
+                entry.post(.inQueue(queue, queueRequest.event(result.map { .init($0, in: entry.session.id) })))
             }
         } catch {
-            entry.post(.inQueue(queue, question.event(.failure(error))))
+            entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
         }
     }
 
@@ -37,23 +37,23 @@ extension MachineDriver {
     ///
     /// A holder defers the watch on its own znode. Most locks are held only briefly, and without contention this watch
     /// would be one of only three requests per acquire and release.
-    func watch(_ name: String, _ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
-        guard defersWatch(on: name) else { return setWatch(on: name, question, in: queue, entry) }
+    func watch(_ name: String, _ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+        guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
         entry.session.putOff { [weak self] in
             guard let self, defersWatch(on: name) else { return }
-            setWatch(on: name, question, in: queue, entry)
+            setWatch(on: name, queueRequest, in: queue, entry)
         }
     }
 
-    private func setWatch(on name: String, _ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    private func setWatch(on name: String, _ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
         do {
             let isOwn = owns(name)
             let (watch, progress) = try reserveWatch(on: name, in: queue, isOwn: isOwn, entry)
             guard keep(watch, of: entry) else { return }
             // The result must precede any event for the same znode that another thread has queued in the meantime.
-            if progress == .set { return putFirst(.inQueue(queue, question.event(.success(.done))), of: entry) }
+            if progress == .set { return putFirst(.inQueue(queue, queueRequest.event(.success(.done))), of: entry) }
             guard progress == .unasked else { return }
-            let request = question.request(on: path(ofQueue: queue), .init(acl: configuration.acl), watch: watch)
+            let request = queueRequest.request(on: path(ofQueue: queue), .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
                 // Only data written after the znode was created can contain a revocation request.
                 if isOwn, case .success(.data(let data, let stat)) = result, stat.version > 0,
@@ -61,10 +61,10 @@ extension MachineDriver {
                 {
                     entry.post(.inQueue(queue, .revocationRequested(name, request)))
                 }
-                entry.post(.inQueue(queue, question.event(result.map { _ in .done })))
+                entry.post(.inQueue(queue, queueRequest.event(result.map { _ in .done })))
             }
         } catch {
-            entry.post(.inQueue(queue, question.event(.failure(error))))
+            entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
         }
     }
 

@@ -2,17 +2,17 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// A pure value that makes the decisions for a contender: events in, actions out.
+/// A pure state machine that makes a contender's decisions. It takes events and returns actions.
 protocol ContenderMachine: Sendable {
     associatedtype Event: ContenderEvent
     associatedtype Action: Sendable
-    /// What the machine needs from its session, apart from answers.
+    /// The ongoing services that the machine requires from its session, in addition to responses.
     associatedtype Needs: SessionNeeds
 
     var isEnded: Bool { get }
     var needs: Needs { get }
 
-    /// - Parameter leaseIsValid: Whether enough of the session's lease is left for a new grant.
+    /// - Parameter leaseIsValid: Whether the session's lease has enough time left for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool) -> [Action]
 }
 
@@ -34,14 +34,14 @@ protocol SessionNeeds: Equatable, Sendable {
     static var none: Self { get }
 }
 
-/// Drives one machine: carries out its actions in the session, and passes the results back.
+/// Drives one state machine by performing its actions in the session and passing the results back as events.
 ///
-/// Events are handled one at a time, on the thread that brings them: that of a task, of the event loop or of the timer.
-/// A thread that finds the machine busy leaves its event there and goes on. So there is no switch of threads between an
-/// answer and the next request, and actions are carried out in the order in which the machine returned them.
+/// Events are handled one at a time, on the thread that delivers them: a task's thread, the event loop or the timer
+/// thread. If the machine is busy, the thread queues its event and returns. As a result, there is no thread switch
+/// between a response and the next request, and actions are performed in the order in which the machine returned them.
 protocol MachineDriver: ContenderDriver {
     associatedtype Machine: ContenderMachine
-    /// The state that the driver keeps for itself.
+    /// The driver's own state, which the machine does not see.
     associatedtype Notes: Sendable
     typealias Entry = SessionEntry<Self>
 
@@ -57,11 +57,11 @@ protocol MachineDriver: ContenderDriver {
     /// Returns whether a watch on this znode can be deferred because the contender holds the lock.
     func defersWatch(on name: String) -> Bool
 
-    /// Returns whether nobody else is expected in the queue.
+    /// Returns whether the queue is expected to have no other contenders.
     func countsOnVacancy(_ session: Session) -> Bool
 
-    /// Makes the session do what the machine needs, instead of what it needed before. Called by one thread at a time.
-    func meet(_ needs: Machine.Needs, insteadOf old: Machine.Needs, of entry: Entry)
+    /// Replaces the machine's `old` subscriptions in the session with new ones. Only one thread calls this at a time.
+    func meet(_ subscriptions: Machine.Needs, insteadOf old: Machine.Needs, of entry: Entry)
 
     /// - Parameter entry: The current entry; `nil` before the contender first enters the queue.
     func perform(_ action: Machine.Action, of entry: Entry?)
@@ -72,60 +72,60 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var notes: Driver.Notes
     /// Set until the machine has ended.
     var contender: Contender?
-    /// The latest entry; `nil` before the first one, and when nothing of the contender is left.
+    /// The latest entry; `nil` before the contender first enters the queue and after it has left.
     var entry: SessionEntry<Driver>?
-    /// The events that the session has reported while the machine did not know of the entry; `nil` when events go to
-    /// the machine directly.
+    /// The session events that arrived before the machine knew of the entry; `nil` once events go directly to the
+    /// machine.
     var earlyNews: [Session.Event]?
     var observer: Session.ObserverID?
-    /// The place in the line of those that wait for a session, if there was none.
+    /// The contender's registration for the next session, if the client had no session.
     var sessionWait: ZooKeeperClient.SessionWait?
-    /// All watches on nodes that were requested in this session. None is forgotten before the end, since a later watch
-    /// on the same node may not be set yet.
+    /// All znode watches requested in this session. They are all kept until the contender ends, because a later watch
+    /// on the same znode may not be set yet.
     var watches = InlineBag<WatchID>()
-    /// The latest watch on each queue as a whole, by the queue's index.
+    /// The latest watch on each queue's children, keyed by the index of the queue.
     var listWatches: [Int: WatchID] = [:]
-    /// What the machine needs from the session, and what the session already does for it.
+    /// The subscriptions that the machine requires, and those that are currently active in the session.
     var needs = Driver.Machine.Needs.none
     var metNeeds = Driver.Machine.Needs.none
     var isBusy = false
-    /// Whether the contender was told the outcome of its wait. No grant follows after that.
+    /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasConcluded = false
     var inbox: [(event: Driver.Machine.Event, entry: SessionEntry<Driver>?)] = []
-    /// The task to resume when the machine has nothing left to do.
+    /// The task to resume when the machine becomes idle.
     var taskToResume: UnsafeContinuation<Void, Never>?
     var afterwards: [@Sendable () -> Void] = []
 
-    init(_ machine: Driver.Machine, _ notes: Driver.Notes) {
-        (self.machine, self.notes) = (machine, notes)
+    init(_ machine: Driver.Machine, _ driverState: Driver.Notes) {
+        (self.machine, self.notes) = (machine, driverState)
     }
 }
 
-/// What an event led to. The type has no more generic parameters than necessary, since it is copied for each event.
+/// The result of handling an event. It is copied for every event, so it has as few generic parameters as possible.
 private struct Work<Action: Sendable, Entry: AnyObject & Sendable>: Sendable {
     var actions: [Action]
     var entry: Entry?
-    var change = NeedsChange.none
+    var change = SubscriptionChange.none
 }
 
-/// Whether an event has changed what the machine needs from its session, and whether it still needs anything.
-private enum NeedsChange {
-    case none, something, nothing
+/// Whether an event changed the machine's subscriptions and, if so, whether any remain.
+private enum SubscriptionChange {
+    case none, updated, cleared
 }
 
 extension MachineDriver {
     var client: ZooKeeperClient { entrance.client }
     var configuration: QueueConfiguration { entrance.configuration }
-    /// The deadline for the answer to a request that is made right now.
+    /// The deadline for a request that is sent now.
     var deadline: ContinuousClock.Instant { .now + client.configuration.requestTimeout }
 
-    /// Passes an event to the machine, and carries out the actions that follow.
+    /// Passes an event to the machine and performs the resulting actions.
     ///
-    /// A task that waits for the outcome is resumed only when nothing is left to do. If it were resumed earlier, it
-    /// might release the lock while the machine is busy. The release would then be left to this thread, and the next
-    /// requests of the task would reach the servers before it.
+    /// A task that is waiting for the outcome is resumed only when the machine is idle. If it were resumed earlier, it
+    /// could release the lock while the machine is still busy. The release would then be queued for this thread, and
+    /// the task's next requests would reach the server ahead of it.
     ///
-    /// - Parameter entry: The entry that the event belongs to; `nil` if the event does not come from an entry.
+    /// - Parameter entry: The entry that the event belongs to, or `nil` if the event does not come from an entry.
     func post(_ event: Machine.Event, of entry: Entry? = nil) {
         var work = withCore { core -> Work<Machine.Action, Entry>? in
             guard core.isBusy else {
@@ -136,16 +136,16 @@ extension MachineDriver {
             return nil
         }
         var taskToResume: UnsafeContinuation<Void, Never>?
-        var afterwards: [@Sendable () -> Void] = []
+        var idleHandlers: [@Sendable () -> Void] = []
         while let next = work {
-            carryOut(next)
+            execute(next)
             work = withCore { core in
                 guard !core.inbox.isEmpty else {
                     core.isBusy = false
-                    // Frees the memory, which thousands of waiting contenders have no use for.
+                    // Free the buffer, which would waste memory in each of thousands of waiting contenders.
                     core.inbox = []
                     swap(&taskToResume, &core.taskToResume)
-                    swap(&afterwards, &core.afterwards)
+                    swap(&idleHandlers, &core.afterwards)
                     return nil
                 }
                 let (event, entry) = core.inbox.removeFirst()
@@ -153,56 +153,56 @@ extension MachineDriver {
             }
         }
         taskToResume?.resume()
-        for body in afterwards { body() }
+        for body in idleHandlers { body() }
     }
 
     private func handle(
         _ event: Machine.Event, _ entry: Entry?, _ core: inout DriverCore<Self>
     ) -> Work<Machine.Action, Entry> {
-        // While a session ends, another thread may already have entered the queue in the next one. Answers from the old
-        // session come too late to matter.
+        // While a session is ending, another thread may already have entered the queue in the next session. Ignore late
+        // responses from the old one.
         guard entry == nil || entry === core.entry else { return Work(actions: []) }
-        let standing = core.hasConcluded ? nil : core.entry?.session.standing
-        let isValid = standing?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
+        let validity = core.hasConcluded ? nil : core.entry?.session.standing
+        let isValid = validity?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
         var work = Work(actions: core.machine.handle(event, leaseIsValid: isValid), entry: core.entry)
         guard core.entry != nil else { return work }
-        let needs = core.machine.needs
-        if needs != core.needs {
-            work.change = needs == .none ? .nothing : .something
-            core.needs = needs
+        let subscriptions = core.machine.needs
+        if subscriptions != core.needs {
+            work.change = subscriptions == .none ? .cleared : .updated
+            core.needs = subscriptions
         }
         return work
     }
 
-    private func carryOut(_ work: Work<Machine.Action, Entry>) {
-        // New needs are met before the actions, one of which may be the grant. Needs that have ended are dropped after
-        // the actions, so that the next contender does not have to wait for that.
-        if work.change == .something { meetNeeds(of: work.entry) }
+    private func execute(_ work: Work<Machine.Action, Entry>) {
+        // Add subscriptions before performing the actions, because one of the actions may be the grant. Clear them
+        // after the actions, so that clearing does not delay the next contender.
+        if work.change == .updated { syncSubscriptions(of: work.entry) }
         if work.actions.count > 1, let session = work.entry?.session {
             session.gather { for action in work.actions { perform(action, of: work.entry) } }
         } else {
             for action in work.actions { perform(action, of: work.entry) }
         }
-        if work.change == .nothing { meetNeeds(of: work.entry) }
+        if work.change == .cleared { syncSubscriptions(of: work.entry) }
     }
 
-    private func meetNeeds(of entry: Entry?) {
+    private func syncSubscriptions(of entry: Entry?) {
         guard let entry else { return }
-        let (needs, old) = withCore { core in
+        let (subscriptions, old) = withCore { core in
             defer { core.metNeeds = core.needs }
             return (core.needs, core.metNeeds)
         }
-        meet(needs, insteadOf: old, of: entry)
+        meet(subscriptions, insteadOf: old, of: entry)
     }
 
-    /// Puts an event ahead of those that other threads have left, since they may report what happened after it. May be
-    /// called only by the thread that keeps the machine busy.
+    /// Queues an event ahead of those from other threads, which may report later changes. Only the thread that is
+    /// currently processing the machine's events may call this method.
     func putFirst(_ event: Machine.Event, of entry: Entry) {
         withCore { $0.inbox.insert((event, entry), at: 0) }
     }
 }
 
-// MARK: Actions that all machines have in common
+// MARK: Actions common to all machines
 
 extension MachineDriver {
     /// Reports the outcome of the wait to the contender.
@@ -236,21 +236,22 @@ extension MachineDriver {
             ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) })
     }
 
-    /// Reads the data of a recipe's path. If it has none, because it was made as somebody's parent or by hand, it gets
-    /// `own` first.
+    /// Reads the data of a recipe's path. If the znode is empty, because it was created manually or as the parent of
+    /// another path, writes `initialData` to it first.
     func read(
-        _ path: NodePath, orWrite own: [UInt8], in session: Session,
+        _ path: NodePath, orWrite initialData: [UInt8], in session: Session,
         handler: @escaping @Sendable (Result<[UInt8], RequestFailure>) -> Void
     ) {
         session.submit(.get(path, watch: nil), deadline: deadline) { [self] result in
             switch result {
             case .success(.data(let data, let stat)):
                 guard data.isEmpty else { return handler(.success(data)) }
-                session.submit(.set(path, data: own, version: stat.version), deadline: deadline) { [self] result in
+                session.submit(.set(path, data: initialData, version: stat.version), deadline: deadline) {
+                    [self] result in
                     switch result {
-                    case .success: handler(.success(own))
+                    case .success: handler(.success(initialData))
                     case .failure(let failure) where failure.code == .badVersion:
-                        read(path, orWrite: own, in: session, handler: handler)
+                        read(path, orWrite: initialData, in: session, handler: handler)
                     case .failure(let failure): handler(.failure(failure.lacking("write", on: path)))
                     }
                 }
@@ -263,7 +264,7 @@ extension MachineDriver {
     func reportLeftBehind(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
         if failure.code == .notAuthorized { entry?.session.leaveBehind(name, at: path) }
         client.configuration.logger.report(
-            .error, "a contender could not be removed; it stays until the session ends",
+            .error, "could not delete a contender's znode; it remains until the session ends",
             metadata: [
                 "zookeeper.lock.path": "\(path)", "zookeeper.lock.node": "\(name)",
                 "zookeeper.lock.error": "\(failure.code)",
@@ -271,7 +272,7 @@ extension MachineDriver {
     }
 }
 
-// MARK: For the contender
+// MARK: Called by the contender
 
 extension MachineDriver {
     func serve(_ contender: Contender) { withCore { $0.contender = contender } }

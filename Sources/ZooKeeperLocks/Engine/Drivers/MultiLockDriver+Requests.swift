@@ -1,7 +1,7 @@
 import ZooKeeper
 
-/// Sends the machine's questions to the servers, and passes the answers back. ``MultiLockMachine/Question`` defines the
-/// request for each question. This extension adds what a question needs beyond a single request.
+/// Sends the machine's requests to the server and posts the responses. ``MultiLockMachine/MultiQueueRequest`` defines each
+/// ZooKeeper request, and this extension handles the operations that need more than a single request.
 extension MultiLockDriver {
     var writing: QueueMachine.Writing { .init(acl: configuration.acl) }
 
@@ -9,8 +9,7 @@ extension MultiLockDriver {
         switch action {
         case .create(let uuid): create(uuid, entry)
         case .list(let step):
-            // The listings are sent one right after the other, behind the transaction, and take one round trip
-            // together.
+            // The listings are pipelined behind the transaction, so together they take one round trip.
             for (queue, path) in paths.enumerated() {
                 list(path, entry) { .listed(step: step, queue: queue, $0) }
             }
@@ -19,67 +18,67 @@ extension MultiLockDriver {
             read(stripes.path, orWrite: stripes.layout.data, in: entry.session) {
                 entry.post(.looked(step: step, $0.map { StripeLayout($0) }))
             }
-        case .makeParents(let step): makeParents(step, entry)
+        case .makeParents(let step): createParents(step, entry)
         case .identify(let node, let step): submit(.identify(node, step: step), entry)
         case .flush(let step): submit(.flush(step: step), entry)
-        case .prove(let nodes, let step): prove(nodes, step, entry)
+        case .prove(let nodes, let step): verify(nodes, step, entry)
         case .removeAll(let nodes, let recording, let first): removeAll(nodes, recording, first, entry)
         case .remove(let node): submit(.remove(node), entry)
         case .inQueue(let queue, let action):
-            if let question = QueueMachine.Question(action) { ask(question, in: queue, entry) }
+            if let queueRequest = QueueMachine.Question(action) { ask(queueRequest, in: queue, entry) }
         case .pause, .grant, .lose, .tellRevocation, .depart, .awaitSession, .leaveBehind, .end: break
         }
     }
 
-    private func request(_ question: MultiLockMachine.Question) -> Request {
-        question.request(on: paths, entrance.policy, writing)
+    private func request(_ queueRequest: MultiLockMachine.Question) -> Request {
+        queueRequest.request(on: paths, entrance.policy, writing)
     }
 
-    /// Sends the request of a question, and posts the answer.
-    private func submit(_ question: MultiLockMachine.Question, _ entry: Entry) {
+    /// Sends a request and posts its response.
+    private func submit(_ queueRequest: MultiLockMachine.Question, _ entry: Entry) {
         let count = paths.count
-        entry.session.submit(request(question), deadline: deadline) {
-            entry.post(question.event($0, in: entry.session.id, count: count))
+        entry.session.submit(request(queueRequest), deadline: deadline) {
+            entry.post(queueRequest.event($0, in: entry.session.id, count: count))
         }
     }
 
     private func removeAll(_ nodes: [Node], _ recording: [Int], _ first: [Int], _ entry: Entry) {
-        let places = nodes.filter { first.contains($0.queue) }.compactMap { node in
-            place(node).map { (path: paths[node.queue], last: $0.last) }
+        let positions = nodes.filter { first.contains($0.queue) }.compactMap { node in
+            position(node).map { (path: paths[node.queue], last: $0.last) }
         }
         let (session, deadline) = (entry.session, deadline)
-        for place in places { session.isLeaving(place.last, at: place.path) }
+        for position in positions { session.isLeaving(position.last, at: position.path) }
         session.submit(request(.removeAll(nodes, recording: recording)), deadline: deadline) { result in
             if case .success = result {
-                for place in places { session.hasLeft(place.last, at: place.path, deadline: deadline) }
+                for position in positions { session.hasLeft(position.last, at: position.path, deadline: deadline) }
             }
             entry.post(.removedAll(result.map { _ in }))
         }
     }
 
-    /// - Parameter nodes: The nodes whose existence still has to be proven.
-    private func prove(_ nodes: [Node], _ step: Int, _ entry: Entry) {
-        // If the client may read none of the nodes, any other write at least proves that the session lives.
-        let question: MultiLockMachine.Question = nodes.isEmpty ? .flush(step: step) : .prove(nodes, step: step)
-        entry.session.submit(request(question), deadline: deadline) { [self] result in
+    /// - Parameter nodes: The znodes whose existence has not been verified yet.
+    private func verify(_ nodes: [Node], _ step: Int, _ entry: Entry) {
+        // If the client cannot read any of the znodes, another write at least shows that the session is alive.
+        let queueRequest: MultiLockMachine.Question = nodes.isEmpty ? .flush(step: step) : .prove(nodes, step: step)
+        entry.session.submit(request(queueRequest), deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
                 return entry.post(.proved(step: step, result.map { _ in }))
             }
-            // The refused node exists, because the servers look for a node before they check the rights on it. The
-            // nodes before it exist, too.
-            prove(Array(nodes.dropFirst((failure.failedOperation ?? 0) + 1)), step, entry)
+            // The denied znode exists, because the server looks a znode up before it checks the ACL. The znodes before
+            // it in the transaction exist too.
+            verify(Array(nodes.dropFirst((failure.failedOperation ?? 0) + 1)), step, entry)
         }
     }
 
     private func create(_ uuid: String, _ entry: Entry) {
-        let question = MultiLockMachine.Question.create(uuid: uuid)
-        var writing = writing
-        writing.record = Owner.record(configuration)
-        let request = question.request(on: paths, entrance.policy, writing)
+        let queueRequest = MultiLockMachine.Question.create(uuid: uuid)
+        var contents = writing
+        contents.record = Owner.record(configuration)
+        let request = queueRequest.request(on: paths, entrance.policy, contents)
         entry.session.submit(request, deadline: deadline) { [self] result in
             let result = result.mapError { failure in
-                // If an operation behind the creation of the contenders fails, it concerns the first path, where
-                // perhaps nobody may delete.
+                // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
+                // deletes.
                 let index = failure.failedOperation ?? 0
                 let isOwn = index < paths.count
                 var failure = failure.lacking(
@@ -88,22 +87,22 @@ extension MultiLockDriver {
                 return failure
             }
             let entered = (try? result.get()).flatMap { MultiLockMachine.Entered($0, count: paths.count) }
-            let isFirst = entered.map { hasMade($0.names, in: entry.session) } ?? false
-            entry.post(question.event(result, in: entry.session.id, count: paths.count, isFirst: isFirst))
+            let isFirst = entered.map { recordCreates($0.names, in: entry.session) } ?? false
+            entry.post(queueRequest.event(result, in: entry.session.id, count: paths.count, isFirst: isFirst))
         }
     }
 
-    /// Creates the paths of all queues at the same time, since the transaction names only the first one that is
-    /// missing. The path above stripes comes first, because its data describes them.
-    private func makeParents(_ step: Int, _ entry: Entry) {
-        let makeAll: @Sendable () -> Void = { [self] in
+    /// Creates the paths of all queues concurrently, because a failed transaction reports only the first missing path.
+    /// For a striped lock, the parent of the stripes is created first, because its data describes their layout.
+    private func createParents(_ step: Int, _ entry: Entry) {
+        let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
                 ensureExists(path, ParentData.empty, entry) { entry.post(.parentMade(step: step, queue: queue, $0)) }
             }
         }
-        guard let stripes else { return makeAll() }
+        guard let stripes else { return createAll() }
         ensureExists(stripes.path, stripes.layout.data, entry) { [paths] result in
-            if case .success = result { return makeAll() }
+            if case .success = result { return createAll() }
             for queue in paths.indices { entry.post(.parentMade(step: step, queue: queue, result)) }
         }
     }
@@ -116,13 +115,13 @@ extension MultiLockDriver {
         session.ensureExists(path, data: data, acl: configuration.acl, from: stripes?.path, deadline: deadline) {
             result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return handler(result) }
-            // Another path may be the missing one, and this one may exist. A client that may not create it is not told
-            // so.
+            // This path may already exist while another one is missing. Check, because a client without the `create`
+            // permission is denied access in either case.
             session.submit(.exists(path, watch: nil), deadline: deadline) { found in
                 switch found {
                 case .success: handler(.success(()))
-                // Newer servers answer this if the path exists and the client may not read it. If it is missing, they
-                // answer `noNode`.
+                // Newer servers return this error if the path exists but the client cannot read it. For a missing path,
+                // they return `noNode`.
                 case .failure(let failure) where failure.code == .notAuthorized: handler(.success(()))
                 case .failure: handler(result)
                 }
@@ -132,41 +131,41 @@ extension MultiLockDriver {
 
     // MARK: A single queue
 
-    private func ask(_ question: QueueMachine.Question, in queue: Int, _ entry: Entry) {
-        switch question {
+    private func ask(_ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+        switch queueRequest {
         case .list(let step): list(paths[queue], entry) { .inQueue(queue, .listed(step: step, $0)) }
-        case .listAndWatch: listAndWatch(question, in: queue, entry)
-        case .look: submit(.inQueue(queue, question), entry)
-        case .watch(let name): watch(name, question, in: queue, entry)
-        // A ``MultiLockMachine`` takes the places in all queues together. The remaining questions belong to other
+        case .listAndWatch: listAndWatch(queueRequest, in: queue, entry)
+        case .look: submit(.inQueue(queue, queueRequest), entry)
+        case .watch(let name): watch(name, queueRequest, in: queue, entry)
+        // A ``MultiLockMachine`` enters and leaves all queues together. The remaining requests are used only by other
         // recipes.
         case .create, .makeParents, .poke, .replace, .prove, .flush, .readNode, .delete: break
         }
     }
 }
 
-/// Queues that nobody else has entered lately; see ``Vacancy``.
+/// The fast path for queues that no other contender has entered recently; see ``UncontendedFastPath``.
 extension MultiLockDriver {
     func countsOnVacancy(_ session: Session) -> Bool {
         session.countsOnVacancy(atAll: paths)
     }
 
-    /// Records the nodes that were created.
+    /// Records the znodes that were created.
     ///
-    /// - Returns: `true` if nobody is ahead in any queue.
-    fileprivate func hasMade(_ names: [String], in session: Session) -> Bool {
+    /// - Returns: `true` if the contender is first in every queue.
+    fileprivate func recordCreates(_ names: [String], in session: Session) -> Bool {
         var isFirst = true
         for (queue, name) in names.enumerated() {
-            guard let place = place(Node(queue: queue, name: name)) else { return false }
-            if !session.hasMade(place.number, last: place.last, at: paths[queue]) { isFirst = false }
+            guard let position = position(Node(queue: queue, name: name)) else { return false }
+            if !session.hasMade(position.number, last: position.last, at: paths[queue]) { isFirst = false }
         }
         return isFirst
     }
 
-    /// Returns the node's number, and the last number that the transaction has used up in the same queue.
-    fileprivate func place(_ node: Node) -> (number: Int32, last: Int32)? {
+    /// Returns the znode's sequence number, and the last sequence number that the transaction consumed in its queue.
+    fileprivate func position(_ node: Node) -> (number: Int32, last: Int32)? {
         guard let number = SequenceNumber(ofName: node.name)?.rawValue else { return nil }
-        // The node that nobody ever sees has a number, too; see `MultiLockMachine.entry`.
+        // The transaction's temporary znode also consumes a sequence number; see `MultiLockMachine.entry`.
         let hasAnother = node.queue == 0 && paths.count > 1
         return (number, hasAnother && number < .max ? number + 1 : number)
     }

@@ -1,15 +1,15 @@
 import Locking
 import ZooKeeper
 
-/// Drives the ``MultiLockMachine`` of a contender that waits in several queues at once.
+/// Drives the ``MultiLockMachine`` of a contender that waits in several queues at the same time.
 final class MultiLockDriver: MachineDriver {
     typealias Machine = MultiLockMachine
 
     struct Notes: Sendable {
-        /// Identifies the own nodes among those that the session keeps proving.
+        /// The registrations of the contender's znodes, which the session checks with its heartbeats.
         var proofs: [Session.ProvenNodeID] = []
-        /// Identifies the listeners for announcements by predecessors in the same session, by the names of their nodes.
-        /// Nodes that one transaction has created may have the same name in several queues.
+        /// The listeners for local handoffs from predecessors in the same session, keyed by znode name. Znodes created
+        /// by one transaction can have the same name in several queues.
         var listeners: [String: Announcements.ListenerID] = [:]
     }
 
@@ -20,15 +20,15 @@ final class MultiLockDriver: MachineDriver {
     private let core: Locked<DriverCore<MultiLockDriver>>
 
     init(
-        _ entrance: QueueEntrance, _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?,
+        _ lockQueue: QueueEntrance, _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?,
         onlyIfAvailable: Bool, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
-        self.entrance = entrance
+        self.entrance = lockQueue
         self.paths = paths
         self.stripes = stripes
         self.onPosition = onPosition
         let machine = MultiLockMachine(
-            count: paths.count, onlyIfAvailable: onlyIfAvailable, policy: entrance.policy, layout: stripes?.layout)
+            count: paths.count, onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, layout: stripes?.layout)
         core = Locked(DriverCore(machine, Notes()))
     }
 
@@ -36,9 +36,9 @@ final class MultiLockDriver: MachineDriver {
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<MultiLockDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
-    // MARK: For the contender
+    // MARK: Called by the contender
 
-    /// Reports that a node is gone. Without any one of its nodes, the lease is lost.
+    /// Reports that a znode no longer exists. The lease is lost if any one of its znodes is deleted.
     func missed(_ node: NodePath) {
         guard let queue = paths.firstIndex(where: { $0 == node.parent }) else { return }
         post(.nodeGone(.init(queue: queue, name: String(node.name))))
@@ -48,26 +48,30 @@ final class MultiLockDriver: MachineDriver {
     var lastLook: QueueView.Ahead? { withCore { $0.machine.lastLook?.ahead } }
     var hasWaited: Bool { withCore { $0.machine.queues.contains(where: \.hasWaited) } }
 
-    // MARK: For the machine
+    // MARK: MachineDriver
 
     func path(ofQueue queue: Int) -> NodePath { paths[queue] }
     func owns(_ name: String) -> Bool { withCore { ContenderName.isName(name, of: $0.machine.uuid) } }
     func defersWatch(on name: String) -> Bool { withCore { $0.machine.isHeld } }
 
-    func meet(_ needs: MultiLockMachine.Needs, insteadOf old: MultiLockMachine.Needs, of entry: Entry) {
-        var notes = withCore(\.notes)
-        if needs.predecessors != old.predecessors { listen(to: needs.predecessors, entry, &notes.listeners) }
-        if needs.provenNode != old.provenNode {
-            let previous = notes.proofs
-            notes.proofs = needs.provenNode.map { keepProven($0, of: entry) } ?? []
-            for proof in previous { entry.session.stopProving(proof) }
+    func meet(_ subscriptions: MultiLockMachine.Needs, insteadOf old: MultiLockMachine.Needs, of entry: Entry) {
+        var driverState = withCore(\.notes)
+        if subscriptions.predecessors != old.predecessors {
+            listen(to: subscriptions.predecessors, entry, &driverState.listeners)
         }
-        withCore { $0.notes = notes }
+        if subscriptions.provenNode != old.provenNode {
+            let previous = driverState.proofs
+            driverState.proofs = subscriptions.provenNode.map { startMonitoring($0, of: entry) } ?? []
+            for id in previous { entry.session.stopProving(id) }
+        }
+        withCore { $0.notes = driverState }
     }
 
-    private func keepProven(_ provenNode: MultiLockMachine.ProvenNode, of entry: Entry) -> [Session.ProvenNodeID] {
-        provenNode.nodes.map { node in
-            guard provenNode.isHeld else { return entry.session.keepProven(path(node), onEnd: nil) }
+    private func startMonitoring(
+        _ heartbeatNodes: MultiLockMachine.ProvenNode, of entry: Entry
+    ) -> [Session.ProvenNodeID] {
+        heartbeatNodes.nodes.map { node in
+            guard heartbeatNodes.isHeld else { return entry.session.keepProven(path(node), onEnd: nil) }
             return entry.session.keepProven(path(node), confirmed: configuration.waitsForConfirmedLease) { end in
                 switch end {
                 case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
@@ -78,13 +82,13 @@ final class MultiLockDriver: MachineDriver {
     }
 
     private func listen(to nodes: Set<String>, _ entry: Entry, _ listeners: inout [String: Announcements.ListenerID]) {
-        let announcements = entry.session.announcements
+        let localHandoff = entry.session.announcements
         for (node, listener) in listeners where !nodes.contains(node) {
-            announcements.stopListening(listener)
+            localHandoff.stopListening(listener)
             listeners[node] = nil
         }
         for node in nodes.sorted() where listeners[node] == nil {
-            listeners[node] = announcements.listen(to: node) { name in
+            listeners[node] = localHandoff.listen(to: node) { name in
                 for queue in entry.driver.paths.indices { entry.post(.inQueue(queue, .predecessorYielded(name))) }
             }
         }
@@ -119,7 +123,7 @@ final class MultiLockDriver: MachineDriver {
 extension MultiLockMachine: ContenderMachine {
     struct Needs: SessionNeeds {
         var provenNode: ProvenNode?
-        /// The names of the nodes that the contender waits for; see ``MultiLockMachine/awaited``.
+        /// The names of the znodes that the contender is waiting for; see ``MultiLockMachine/awaited``.
         var predecessors: Set<String> = []
 
         static let none = Needs()

@@ -37,37 +37,37 @@ struct QueueConfiguration: Sendable {
     ///   - roomForNames: The maximum length in bytes of the znode names that the recipe appends to `path`.
     ///   - operation: The name of the recipe, for error messages.
     func validate(for path: NodePath, roomForNames: Int, operation: String) throws(ZooKeeperError) {
-        func refuse(_ detail: String) -> ZooKeeperError {
+        func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: detail)
         }
-        guard path != .root else { throw refuse("the root cannot be a \(operation): name a path below it") }
+        guard path != .root else { throw invalidArgument("the root cannot be a \(operation): specify a path below it") }
         guard path.string.utf8.count <= NodePath.maximumLength - roomForNames else {
             throw ZooKeeperError(
                 .invalidPath, operation: operation, path: path,
-                detail: "the path is too long: leave \(roomForNames) bytes for the names below it")
+                detail: "the path is too long: leave \(roomForNames) bytes for the names of its child znodes")
         }
         guard label?.utf8.count ?? 0 <= Owner.maximumLabelLength else {
             throw ZooKeeperError(
                 .dataTooLarge, operation: operation, path: path,
-                detail: "the label has more than \(Owner.maximumLabelLength) bytes")
+                detail: "the label exceeds the limit of \(Owner.maximumLabelLength) bytes")
         }
         guard payload?.count ?? 0 <= Owner.maximumPayloadLength else {
             throw ZooKeeperError(
                 .dataTooLarge, operation: operation, path: path,
-                detail: "the payload has more than \(Owner.maximumPayloadLength) bytes")
+                detail: "the payload exceeds the limit of \(Owner.maximumPayloadLength) bytes")
         }
         if let hold = maximumHold, hold < .seconds(1) {
-            throw refuse("a maximum hold of \(hold) is not allowed: use one second or more")
+            throw invalidArgument("maximumHold must be at least 1 second, but is \(hold)")
         }
         if let turns, turns.maxConsecutive < 1 {
-            throw refuse("at most \(turns.maxConsecutive) turns in a row are not allowed: use one or more")
+            throw invalidArgument("maxConsecutive must be at least 1, but is \(turns.maxConsecutive)")
         }
         if let turns, turns.linger < .zero {
-            throw refuse("a linger of \(turns.linger) is not allowed: use zero or more")
+            throw invalidArgument("linger must not be negative, but is \(turns.linger)")
         }
         guard !acl.isEmpty else {
             throw ZooKeeperError(
-                .invalidACL, operation: operation, path: path, detail: "the list of access rights is empty")
+                .invalidACL, operation: operation, path: path, detail: "the ACL must have at least one entry")
         }
     }
 }

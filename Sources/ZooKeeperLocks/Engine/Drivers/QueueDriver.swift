@@ -7,9 +7,9 @@ final class QueueDriver: MachineDriver {
     typealias Machine = QueueMachine
 
     struct Notes: Sendable {
-        /// Identifies the own node among those that the session keeps proving.
+        /// The registration of the contender's znode, which the session checks with its heartbeats.
         var proof: Session.ProvenNodeID?
-        /// Identifies the listener for an announcement by a predecessor in the same session.
+        /// The listener for a local handoff from a predecessor in the same session.
         var listener: Announcements.ListenerID?
         /// The data of the contender's znode, in case it has to be written again.
         var record: [UInt8] = []
@@ -22,14 +22,14 @@ final class QueueDriver: MachineDriver {
     private let core: Locked<DriverCore<QueueDriver>>
 
     init(
-        _ entrance: QueueEntrance, onlyIfAvailable: Bool, takesTurns: Bool = false,
+        _ lockQueue: QueueEntrance, onlyIfAvailable: Bool, takesTurns: Bool = false,
         onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
-        self.entrance = entrance
+        self.entrance = lockQueue
         self.takesTurns = takesTurns
         self.onPosition = onPosition
         let machine = QueueMachine(
-            onlyIfAvailable: onlyIfAvailable, policy: entrance.policy, rules: entrance.configuration.rules)
+            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, rules: lockQueue.configuration.rules)
         core = Locked(DriverCore(machine, Notes()))
     }
 
@@ -38,47 +38,47 @@ final class QueueDriver: MachineDriver {
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<QueueDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
-    // MARK: For the contender
+    // MARK: Called by the contender
 
     func missed(_ node: NodePath) { post(.nodeGone(String(node.name))) }
     func downgrade() { post(.downgrade) }
     var lastLook: QueueView.Ahead? { withCore { $0.machine.lastLook } }
     var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
-    // MARK: For the machine
+    // MARK: MachineDriver
 
     func path(ofQueue queue: Int) -> NodePath { path }
     func owns(_ name: String) -> Bool { withCore { $0.machine.isOwn(name) } }
 
     func defersWatch(on name: String) -> Bool {
         withCore { core in
-            guard let provenNode = core.machine.provenNode else { return false }
-            return provenNode.isHeld && provenNode.own.name == name
+            guard let heartbeatNode = core.machine.provenNode else { return false }
+            return heartbeatNode.isHeld && heartbeatNode.own.name == name
         }
     }
 
     func countsOnVacancy(_ session: Session) -> Bool { session.countsOnVacancy(at: path) }
 
-    func meet(_ needs: QueueMachine.Needs, insteadOf old: QueueMachine.Needs, of entry: Entry) {
-        var notes = withCore(\.notes)
-        if needs.predecessor != old.predecessor {
-            if let listener = notes.listener { entry.session.announcements.stopListening(listener) }
-            notes.listener = needs.predecessor.map {
+    func meet(_ subscriptions: QueueMachine.Needs, insteadOf old: QueueMachine.Needs, of entry: Entry) {
+        var driverState = withCore(\.notes)
+        if subscriptions.predecessor != old.predecessor {
+            if let listener = driverState.listener { entry.session.announcements.stopListening(listener) }
+            driverState.listener = subscriptions.predecessor.map {
                 entry.session.announcements.listen(to: $0) { entry.post(.predecessorYielded($0)) }
             }
         }
-        if needs.provenNode != old.provenNode {
-            let previous = notes.proof
-            notes.proof = needs.provenNode.map { keepProven($0, of: entry) }
+        if subscriptions.provenNode != old.provenNode {
+            let previous = driverState.proof
+            driverState.proof = subscriptions.provenNode.map { startMonitoring($0, of: entry) }
             if let previous { entry.session.stopProving(previous) }
         }
-        withCore { ($0.notes.proof, $0.notes.listener) = (notes.proof, notes.listener) }
+        withCore { ($0.notes.proof, $0.notes.listener) = (driverState.proof, driverState.listener) }
     }
 
-    private func keepProven(_ provenNode: QueueMachine.ProvenNode, of entry: Entry) -> Session.ProvenNodeID {
-        let name = provenNode.own.name
+    private func startMonitoring(_ heartbeatNode: QueueMachine.ProvenNode, of entry: Entry) -> Session.ProvenNodeID {
+        let name = heartbeatNode.own.name
         let node = path.appending(unchecked: name)
-        guard provenNode.isHeld else { return entry.session.keepProven(node, onEnd: nil) }
+        guard heartbeatNode.isHeld else { return entry.session.keepProven(node, onEnd: nil) }
         return entry.session.keepProven(node, confirmed: configuration.waitsForConfirmedLease) { end in
             switch end {
             case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
@@ -95,7 +95,7 @@ final class QueueDriver: MachineDriver {
             conclude(.granted(.init(own: own, claim: entrance.policy.claim, session: session)))
         case .lose(let reason):
             guard let contender = withCore(\.contender) else { return }
-            // Tasks that take turns have leases of their own.
+            // With a shared contender, each turn has its own lease and handles the cleanup after a loss.
             takesTurns ? contender.tellLoss(reason) : contender.lost(reason)
         case .tellDowngrade(let result): withCore(\.contender)?.downgraded(result)
         case .tellRevocation(let request): withCore(\.contender)?.happened(.revocationRequested(request))
@@ -105,7 +105,7 @@ final class QueueDriver: MachineDriver {
         case .cannotPoke(let name, let failure):
             client.configuration.logger.report(
                 .error,
-                "a semaphore's contender may not write to its own znode: the next one may learn late of free permits",
+                "a semaphore contender cannot write to its own znode; the next waiter may see free permits late",
                 metadata: [
                     "zookeeper.lock.path": "\(path)", "zookeeper.lock.node": "\(name)",
                     "zookeeper.lock.error": "\(failure.code)",
@@ -115,9 +115,9 @@ final class QueueDriver: MachineDriver {
         case .yield(let own): entry?.session.announcements.announce(own.name)
         case .create, .list, .listAndWatch, .makeParents, .watch, .look, .poke, .replace, .prove, .flush, .readNode,
             .delete:
-            if let entry, let question = QueueMachine.Question(action) { ask(question, entry) }
+            if let entry, let request = QueueMachine.Question(action) { ask(request, entry) }
         case .displaced:
-            // Only the machine of one queue among several is displaced; see ``MultiLockMachine``.
+            // This action occurs only when the machine handles one queue of a ``MultiLockMachine``.
             break
         }
     }
@@ -126,7 +126,7 @@ final class QueueDriver: MachineDriver {
 extension QueueMachine: ContenderMachine {
     struct Needs: SessionNeeds {
         var provenNode: ProvenNode?
-        /// The name of the node that the contender waits for; see ``QueueMachine/awaited``.
+        /// The name of the znode that the contender is waiting for; see ``QueueMachine/awaited``.
         var predecessor: String?
 
         static let none = Needs()

@@ -1,8 +1,8 @@
 import ZooKeeper
 
-/// The way into a queue that the recipes with a queue have in common: enter under a policy, wait, and hold a lease.
+/// The acquire logic that all queue-based recipes share: enter the queue under a policy, wait, and return a lease.
 ///
-/// This is a class so that all contenders that enter by it share the same path, client and options.
+/// This is a class so that all contenders created from it share one copy of the path, client and configuration.
 final class QueueEntrance: Sendable {
     let path: NodePath
     let client: ZooKeeperClient
@@ -13,8 +13,8 @@ final class QueueEntrance: Sendable {
     let metrics: LockMetrics?
 
     /// - Parameters:
-    ///   - parentData: The data that the path is created with; `nil` for that of the policy.
-    ///   - operation: The name of the recipe, for errors.
+    ///   - parentData: The data that the path is created with, or `nil` to use the policy's data.
+    ///   - operation: The name of the recipe, for error messages.
     init(
         _ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration, policy: QueuePolicy,
         parentData: [UInt8]? = nil, operation: String
@@ -23,7 +23,7 @@ final class QueueEntrance: Sendable {
         guard configuration.turns == nil || policy.claim == .exclusive else {
             throw ZooKeeperError(
                 .invalidArgument, operation: operation, path: path,
-                detail: "a \(operation) has to be strictly fair: only with a lock can tasks take turns")
+                detail: "a \(operation) requires strict fairness: only an exclusive lock supports perProcess")
         }
         self.path = path
         self.client = client
@@ -33,7 +33,7 @@ final class QueueEntrance: Sendable {
         metrics = LockMetrics.of(client)
     }
 
-    /// Creates an entrance that differs from `other` only in its policy.
+    /// Creates a copy of `other` with a different policy.
     init(_ other: QueueEntrance, policy: QueuePolicy) {
         path = other.path
         client = other.client
@@ -51,7 +51,7 @@ final class QueueEntrance: Sendable {
         return try await wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
-    /// Has `contender` enter its queues, and waits for the lease.
+    /// Enters `contender` into its queues and waits for the lease.
     func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
         let wait = ObservedWait(self)
         let endsWithService = plan.endsWithService
@@ -74,8 +74,8 @@ final class QueueEntrance: Sendable {
         throw error
     }
 
-    /// Creates the contender for ``acquire(timeout:onPosition:file:line:)``. This is a function of its own because the
-    /// frame of that method would otherwise have room for these variables during the whole wait.
+    /// Creates the contender for ``acquire(timeout:onPosition:file:line:)``. This is a separate function so that its
+    /// variables do not occupy that method's async frame for the whole wait.
     @inline(never) private func contender(
         _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) -> Contender {
@@ -84,7 +84,7 @@ final class QueueEntrance: Sendable {
         return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
-    /// Returns the error for a caller that does not wait for others, but has waited in vain for the servers.
+    /// Returns the error for a caller that does not wait for other contenders, but timed out waiting for the server.
     func noAnswer(on path: NodePath) -> LockError {
         .session(
             ZooKeeperError(
@@ -97,7 +97,7 @@ final class QueueEntrance: Sendable {
         throw .session(
             ZooKeeperError(
                 .invalidArgument, operation: "acquire", path: path,
-                detail: "a timeout of \(timeout) is not allowed: use zero to try once, or more"))
+                detail: "the timeout must not be negative, but is \(timeout); use zero to try once"))
     }
 
     /// Acquires the lock only if it is available, and returns `nil` otherwise.
@@ -108,7 +108,7 @@ final class QueueEntrance: Sendable {
     }
 }
 
-/// Returns what `acquire` returns; `nil` if it timed out.
+/// Returns the result of `acquire`, or `nil` if it timed out.
 func unlessTimedOut<Held: Sendable>(
     _ acquire: () async throws(LockError) -> Held
 ) async throws(LockError) -> Held? {

@@ -1,9 +1,9 @@
 import ZooKeeper
 
-/// One entry into the queue. A contender enters once in each session.
+/// One entry of a contender into the queue. A contender enters once in each session.
 ///
-/// Observers, watches and answers refer to this object and to nothing else. Their closures then need no memory of their
-/// own, which matters when thousands of contenders wait. Events of an entry that is over are ignored.
+/// The closures for observers, watches and responses capture only this object, so they need no allocation of their own.
+/// This matters when thousands of contenders are waiting. Events from an entry that is no longer current are ignored.
 final class SessionEntry<Driver: MachineDriver>: Sendable {
     let driver: Driver
     let session: Session

@@ -8,8 +8,8 @@ struct WaitPlan: Sendable {
         case shutdown
         /// The caller holds the lock itself, so the wait can only time out.
         case ownLease(EnclosingLeases.Conflict)
-        /// The body that started the calling task holds the lock. The timer logs a warning if that lasts.
-        case startersLease(TimerThread.ID)
+        /// The body that started the calling task holds the lock. The timer logs a warning if the wait is long.
+        case parentBodyLease(TimerThread.ID)
     }
 
     /// How long a task waits for the body that started it before a warning is logged.
@@ -23,16 +23,16 @@ struct WaitPlan: Sendable {
     let endsWithService: Bool
     private var obstacle: Obstacle?
 
-    /// - Parameter paths: The paths of a request for several locks; `nil` for the entrance's own path.
+    /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
-    @inline(never) init(_ entrance: QueueEntrance, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
-        try entrance.check(timeout)
+    @inline(never) init(_ lockQueue: QueueEntrance, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
+        try lockQueue.check(timeout)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
-        // A candidate has no reason to keep waiting, since a shutdown would cancel its term anyway.
+        // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
-            bodies.isEmpty || entrance.configuration.bodyEndsAtShutdown
-            ? .none : ShutdownExemption(for: paths ?? [entrance.path], on: entrance.client, in: bodies)
+            bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown
+            ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         isForHolder = exemption.fromClient
         guard timeout != .zero else {
             endsWithService = false
@@ -46,46 +46,46 @@ struct WaitPlan: Sendable {
             return
         }
         guard !bodies.isEmpty, !Task.isCancelled else { return }
-        let held = EnclosingLeases(of: entrance.client, in: bodies)
-        let requested = paths ?? [entrance.path]
-        if let conflict = held.awaitingCurrentTask.conflict(with: entrance.policy, on: requested) {
-            guard timeout != nil else { throw Self.deadlock(conflict, entrance, isMultiLock: paths != nil) }
+        let held = EnclosingLeases(of: lockQueue.client, in: bodies)
+        let requested = paths ?? [lockQueue.path]
+        if let conflict = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested) {
+            guard timeout != nil else { throw Self.deadlock(conflict, lockQueue, isMultiLock: paths != nil) }
             obstacle = .ownLease(conflict)
-        } else if timeout == nil, let conflict = held.conflict(with: entrance.policy, on: requested) {
+        } else if timeout == nil, let conflict = held.conflict(with: lockQueue.policy, on: requested) {
             let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
                 guard conflict.lease.isHeld else { return }
                 conflict.warn(
                     "a task is waiting for a lock that the body which started it still holds; "
                         + "if that body awaits the task, they are deadlocked")
             }
-            obstacle = .startersLease(timer)
+            obstacle = .parentBodyLease(timer)
         }
     }
 
     /// Must be called when the wait has ended.
     func end() {
-        if case .startersLease(let timer) = obstacle { TimerThread.shared.cancel(timer) }
+        if case .parentBodyLease(let timer) = obstacle { TimerThread.shared.cancel(timer) }
     }
 
-    /// Returns `error` with the reason why the wait could not succeed, if that was known from the start.
+    /// Adds the cause to a timeout error if it was known from the start that the wait could not succeed.
     @inline(never) func explaining(_ error: LockError) -> LockError {
         guard case .timedOut(let path, let ahead, var holder) = error else { return error }
         switch obstacle {
         case .shutdown: return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
         case .ownLease(let conflict):
-            // The forms that return `nil` on a timeout have no error to carry the reason.
+            // Log the cause too, because the methods that return `nil` on a timeout have no error to carry it.
             conflict.warn("a wait timed out because the calling task already holds the lock")
             holder?.lockHeldByCaller = conflict.path
             return .timedOut(path, ahead: ahead, holder: holder)
-        case .startersLease, nil: return error
+        case .parentBodyLease, nil: return error
         }
     }
 
     private static func deadlock(
-        _ conflict: EnclosingLeases.Conflict, _ entrance: QueueEntrance, isMultiLock: Bool
+        _ conflict: EnclosingLeases.Conflict, _ lockQueue: QueueEntrance, isMultiLock: Bool
     ) -> LockError {
         let (held, remedy) =
-            if case .permits = entrance.policy.claim {
+            if case .permits = lockQueue.policy.claim {
                 ("permits that this request needs", "acquire all permits in one call")
             } else if isMultiLock || conflict.lease.contender.driver is MultiLockDriver {
                 ("this lock", "acquire all locks or keys in one call, and use that lease")

@@ -1,7 +1,7 @@
 import ZooKeeper
 
 extension QueueEntrance {
-    /// What a body runs with.
+    /// The lease and the reentrant scope that a body runs in.
     struct BodyLease: Sendable {
         var lease: Lease
         /// Set for a reentrant recipe.
@@ -15,31 +15,31 @@ extension QueueEntrance {
         }
     }
 
-    /// Joins the lease of an enclosing scope if that gives as much as is asked for; otherwise acquires a lease.
+    /// Joins the lease of an enclosing scope if it covers the requested claim, and acquires a new lease otherwise.
     ///
-    /// - Parameter acquire: Acquires a lease within what is left of the timeout, inside a scope that does not give
-    ///   enough.
+    /// - Parameter acquire: Acquires a lease within the remaining timeout. `outer` is the enclosing scope that does not
+    ///   cover the claim, if there is one.
     func joinOrAcquire(
         timeout: Duration?, file: String, line: Int,
         _ acquire: (Duration?, _ outer: ReentrantScope?) async throws(LockError) -> Lease
     ) async throws(LockError) -> BodyLease {
-        // `acquire` refuses an invalid timeout.
+        // An invalid timeout is passed on to `acquire`, which rejects it.
         guard configuration.isReentrant, timeout.map({ $0 >= .zero }) ?? true else {
             return BodyLease(lease: try await acquire(timeout, nil))
         }
         let begin = ContinuousClock.now
         let deadline = timeout.map { begin + $0.bounded }
-        var around: ReentrantScope?
+        var enclosing: ReentrantScope?
         while let outer = ReentrantScope.innermost[.init(self)]?.nearestOpen {
             guard outer.claim.covers(policy.claim) else {
-                try refuse(inside: outer)
-                around = outer
+                try checkForDeadlock(inside: outer)
+                enclosing = outer
                 break
             }
             if let joined = try await join(outer, until: deadline, file: file, line: line) { return joined }
         }
-        let lease = try await acquire(timeout?.rest(since: begin), around)
-        return BodyLease(lease: lease, scope: ReentrantScope(lease, of: self, within: around))
+        let lease = try await acquire(timeout?.rest(since: begin), enclosing)
+        return BodyLease(lease: lease, scope: ReentrantScope(lease, of: self, within: enclosing))
     }
 
     /// - Returns: `nil` if the scope has ended in the meantime.
@@ -47,7 +47,7 @@ extension QueueEntrance {
         _ outer: ReentrantScope, until deadline: ContinuousClock.Instant?, file: String, line: Int
     ) async throws(LockError) -> BodyLease? {
         guard let lease = outer.lease else { return nil }
-        // The enclosing body may still run, but the nested one would do its work under a lease that is over.
+        // The enclosing body may still be running after a loss, but a nested body must not start under a lost lease.
         func checkNotLost() throws(LockError) {
             if let loss = lease.lossByNow() { throw .lost(path, loss, token: lease.fencingToken) }
         }
@@ -56,22 +56,22 @@ extension QueueEntrance {
         switch await outer.admit(as: policy.claim, until: deadline) {
         case .ended: return nil
         case .cancelled:
-            // A loss cancels the body's tasks, too, and either news may come first.
+            // A loss also cancels the body's tasks, and the cancellation can arrive before the loss notification.
             try checkNotLost()
             throw .cancelled(path)
         case .lost(let loss): throw .lost(path, loss, token: lease.fencingToken)
         case .timedOut(let ahead):
             throw .timedOut(path, ahead: ahead, holder: Holder(node: lease.node, owner: nil))
         case .admitted:
-            // The holder may have released the lock by hand in the meantime, and somebody else may have it.
+            // The holder may have called `release()` in the meantime, and another client may now hold the lock.
             guard outer.lease != nil else {
                 outer.leave(policy.claim)
                 return nil
             }
             do throws(LockError) {
                 try checkNotLost()
-                // The holder may have become a reader in the meantime.
-                if !outer.claim.covers(policy.claim) { try refuse(inside: outer) }
+                // The holder may have downgraded to a reader in the meantime.
+                if !outer.claim.covers(policy.claim) { try checkForDeadlock(inside: outer) }
             } catch {
                 outer.leave(policy.claim)
                 throw error
@@ -82,18 +82,21 @@ extension QueueEntrance {
     }
 
     /// Throws an error if the task would wait for itself.
-    private func refuse(inside scope: ReentrantScope) throws(LockError) {
+    private func checkForDeadlock(inside scope: ReentrantScope) throws(LockError) {
         switch (scope.claim, policy.claim) {
         case (.permits, .permits(let count)):
-            // There may be enough permits besides those that the task holds.
+            // The permits that the task does not hold may be enough for this request.
             let own = scope.heldPermits?.permits ?? 0
             guard let permits = policy.permits, own + count > permits else { return }
             throw .wouldDeadlock(
-                path, "asked for \(count) of \(permits) permits by a task that has \(own) of them: take all at once")
+                path,
+                "a task that holds \(own) of \(permits) permits requested \(count) more: acquire all permits in one call"
+            )
         case (.read, .write), (.read, .exclusive):
             throw .wouldDeadlock(
                 path,
-                "a reader cannot become a writer: release the read lock first, or take the write lock from the start and downgrade()"
+                "a reader cannot become a writer: release the read lock first, "
+                    + "or acquire the write lock from the start and call downgrade()"
             )
         default:
             return
@@ -102,22 +105,23 @@ extension QueueEntrance {
 }
 
 extension QueueEntrance {
-    /// Returns the error for permits that would be waited for in vain.
-    func error(_ deadEnd: QueueView.DeadEnd) -> LockError {
+    /// Returns the error for a request for permits that can never be granted.
+    func error(_ reason: QueueView.DeadEnd) -> LockError {
         let permits = policy.permits ?? 0
         let count = if case .permits(let count) = policy.claim { count } else { permits }
-        switch deadEnd {
+        switch reason {
         case .reserve(let reserve):
             return .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "acquire", path: path,
-                    detail: "asked for \(count) of \(permits) permits, of which \(reserve) are set aside because their "
-                        + "number is about to change: ask for at most \(permits - reserve)"))
+                    detail:
+                        "requested \(count) of \(permits) permits, but \(reserve) are reserved while the permit count "
+                        + "is being changed: request at most \(permits - reserve)"))
         case .ownPermits(let own):
             return .wouldDeadlock(
                 path,
-                "asked for \(count) more permits by a task that has \(own) of \(permits), which would have to be given "
-                    + "back first: take all at once")
+                "a task that holds \(own) of \(permits) permits requested \(count) more, which cannot be granted until "
+                    + "it releases its own: acquire all permits in one call")
         }
     }
 }

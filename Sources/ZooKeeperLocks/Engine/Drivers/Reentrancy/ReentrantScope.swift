@@ -1,31 +1,33 @@
 import Locking
 import ZooKeeper
 
-/// The running body of a `withLock` of a reentrant lock, which a `withLock` of the same lock inside it may join.
-/// Read/write locks and semaphores have such scopes, too.
+/// The running `withLock` body of a reentrant lock. A nested `withLock` call on the same lock can join it. Read-write
+/// locks and semaphores also use scopes.
 ///
-/// Scopes form a tree. The outermost scope has acquired the lease. Each other scope has joined the one around it, or
-/// has a lease of its own, if it needed more permits than that one has. A scope admits scopes in the order in which
-/// they ask, as the lock itself would: one at a time, readers together, or as many as its permits allow. So the tasks
-/// that a body starts (`async let`, a group, `Task { }`), which all inherit the body's scope, exclude each other where
-/// necessary, and a chain of calls does not wait for itself. The body goes on while a task that it has started is
-/// inside: the body is the holder, and has admitted the task.
+/// Scopes form a tree whose root acquired the lease. Every other scope either joined its enclosing scope or, if it
+/// needed more permits than that scope holds, acquired its own lease.
 ///
-/// A scope that ends admits no more scopes, and waits for those that are inside. A scope that was still waiting to be
-/// admitted then asks the scope around the one that ended, or enters the queue.
+/// A scope admits nested scopes in FIFO order, under the same rules as the lock itself: one at a time, several readers
+/// together, or as many as its permits allow. The tasks that a body starts (with `async let`, a task group or
+/// `Task { }`) all inherit its scope, so they exclude each other where necessary, while a chain of nested calls never
+/// waits for itself. The body is the holder, so it keeps running while a task that it started is inside the scope.
+///
+/// When a scope ends, it stops admitting nested scopes and waits for those that are inside. Any that were still waiting
+/// for admission then try the next enclosing scope, or enter the queue.
 final class ReentrantScope: Sendable {
-    /// The path and the client of a lock. Only leases of the same client, and so of the same session, are joined.
+    /// Identifies a lock by its path and client. A call joins only leases of the same client, and so of the same
+    /// session.
     struct Key: Hashable, Sendable {
         private let client: ObjectIdentifier
         private let path: NodePath
 
-        init(_ entrance: QueueEntrance) {
-            client = ObjectIdentifier(entrance.client)
-            path = entrance.path
+        init(_ lockQueue: QueueEntrance) {
+            client = ObjectIdentifier(lockQueue.client)
+            path = lockQueue.path
         }
     }
 
-    /// The result of asking to be admitted.
+    /// The result of a request for admission.
     enum Admission: Sendable {
         case admitted
         /// The scope has ended.
@@ -38,7 +40,7 @@ final class ReentrantScope: Sendable {
     private struct State {
         /// `nil` if the scope has ended.
         var lease: Lease?
-        /// The number of scopes inside, and the share of this scope that they take together.
+        /// The number of nested scopes that are inside, and the total capacity that they use.
         var inside = 0
         var taken = 0
         var waiting: [(ticket: Int, share: Int, turn: Promise<Admission>)] = []
@@ -50,103 +52,103 @@ final class ReentrantScope: Sendable {
         }
     }
 
-    /// The size of a scope that does not count permits.
-    private static let whole = 1 << 30
+    /// The capacity of a scope that does not count permits.
+    private static let fullCapacity = 1 << 30
 
-    /// The share of a scope that a claim takes. Scopes may be inside together if their shares fit.
+    /// Returns the capacity that a claim uses. Nested scopes can run concurrently if their total fits the capacity.
     private static func share(of claim: Claim) -> Int {
         switch claim {
-        case .exclusive, .write: whole
+        case .exclusive, .write: fullCapacity
         case .read: 1
         case .permits(let count): count
         }
     }
 
-    /// The scopes around the running code: for each lock, the innermost one.
+    /// The innermost scope that encloses the running code, for each lock.
     @TaskLocal static var innermost: [Key: ReentrantScope] = [:]
 
     private let key: Key
-    /// The scope of the same lock around this one.
-    private let around: ReentrantScope?
-    /// Whether this scope has joined the one around it, and shares its lease.
+    /// The enclosing scope of the same lock.
+    private let enclosing: ReentrantScope?
+    /// Whether this scope joined its enclosing scope and shares that scope's lease.
     private let hasJoined: Bool
-    /// The claim that the body has asked for.
-    private let asked: Claim
-    private let room: Int
+    /// The claim that the body requested.
+    private let requestedClaim: Claim
+    private let capacity: Int
     private let state: Locked<State>
-    /// Resolved when the scope has ended and no other scope is inside.
-    private let isVacant = Promise<Void>()
+    /// Resolved when this scope has ended and all nested scopes have left.
+    private let isDrained = Promise<Void>()
 
-    /// Creates the scope of a body that runs under a lease of its own.
-    convenience init(_ lease: Lease, of entrance: QueueEntrance, within around: ReentrantScope?) {
-        self.init(lease, entrance, around, hasJoined: false)
+    /// Creates the scope of a body that acquired its own lease.
+    convenience init(_ lease: Lease, of lockQueue: QueueEntrance, within enclosing: ReentrantScope?) {
+        self.init(lease, lockQueue, enclosing, hasJoined: false)
     }
 
-    /// Creates the scope of a body that has joined another one.
-    convenience init(_ lease: Lease, of entrance: QueueEntrance, joining around: ReentrantScope) {
-        self.init(lease, entrance, around, hasJoined: true)
+    /// Creates the scope of a body that joined an enclosing scope.
+    convenience init(_ lease: Lease, of lockQueue: QueueEntrance, joining enclosing: ReentrantScope) {
+        self.init(lease, lockQueue, enclosing, hasJoined: true)
     }
 
-    private init(_ lease: Lease, _ entrance: QueueEntrance, _ around: ReentrantScope?, hasJoined: Bool) {
-        key = Key(entrance)
-        self.around = around
+    private init(_ lease: Lease, _ lockQueue: QueueEntrance, _ enclosing: ReentrantScope?, hasJoined: Bool) {
+        key = Key(lockQueue)
+        self.enclosing = enclosing
         self.hasJoined = hasJoined
-        asked = entrance.policy.claim
-        room = if case .permits(let count) = asked { count } else { Self.whole }
+        requestedClaim = lockQueue.policy.claim
+        capacity = if case .permits(let count) = requestedClaim { count } else { Self.fullCapacity }
         state = Locked(State(lease: lease))
     }
 
-    /// The lease that this scope shares; `nil` if the scope has ended, or the lease was released by hand.
+    /// The lease that nested scopes can join; `nil` if this scope has ended or the lease was released explicitly.
     var lease: Lease? {
         let lease = state.withLock { $0.lease }
         return lease?.isGivenBack == false ? lease : nil
     }
 
-    /// The claim that other scopes may share. A writer that has become a reader only reads, and so does everything that
-    /// has joined it.
-    var claim: Claim { lease?.claim == .read ? .read : asked }
+    /// The claim that nested scopes can share. After a downgrade, the writer and all scopes that joined it can only
+    /// read.
+    var claim: Claim { lease?.claim == .read ? .read : requestedClaim }
 
-    /// Starts a body inside `scope`, in addition to the scopes around the running code.
+    /// Starts a body inside `scope`, as well as inside the scopes that already enclose the running code.
     static func start(
         in scope: ReentrantScope?, _ start: () -> Task<Void, any Error>
     ) -> Task<Void, any Error> {
         guard let scope else { return start() }
-        // Scopes that have ended are left out: a task that was started in one may live for a long time.
+        // Drop the scopes that have ended, because a task that was started in one can run for a long time.
         var scopes = innermost.filter { $0.value.nearestOpen != nil }
         scopes[scope.key] = scope
         return $innermost.withValue(scopes, operation: start)
     }
 
-    /// This scope, or the nearest one around it that has not ended.
+    /// The innermost scope that has not ended, searching outwards from this one.
     var nearestOpen: ReentrantScope? {
         var scope: ReentrantScope? = self
-        while let current = scope, current.lease == nil { scope = current.around }
+        while let current = scope, current.lease == nil { scope = current.enclosing }
         return scope
     }
 
-    /// The permits that the running task has by this scope and those around it; `nil` if it has none. A lease that
-    /// several scopes share counts once.
+    /// The permits that the running task holds through this scope and its enclosing scopes, or `nil` if it holds none.
+    /// A lease that several scopes share is counted once.
     var heldPermits: HeldPermits? {
-        HeldPermits(of: sequence(first: self, next: \.around).compactMap(\.lease))
+        HeldPermits(of: sequence(first: self, next: \.enclosing).compactMap(\.lease))
     }
 
-    // MARK: Coming in
+    // MARK: Admission
 
-    /// Waits until this scope admits a scope with `claim`.
+    /// Waits until this scope admits a nested scope with `claim`.
     ///
-    /// - Parameter deadline: The end of the wait; `nil` for no limit. If it has passed, the scope is admitted at once
-    ///   or not at all.
+    /// - Parameter deadline: When to stop waiting, or `nil` for no limit. If it has already passed, the nested scope is
+    ///   admitted immediately or not at all.
     func admit(as claim: Claim, until deadline: ContinuousClock.Instant?) async -> Admission {
         let share = Self.share(of: claim)
         let mayWait = deadline.map { $0 > .now } ?? true
-        let entry = state.withLock { state -> Result<(ticket: Int, turn: Promise<Admission>), Refused> in
-            if state.lease == nil { return .failure(Refused(admission: .ended)) }
-            guard state.taken + share > room || !state.waiting.isEmpty else {
+        let entry = state.withLock { state -> Result<(ticket: Int, turn: Promise<Admission>), ImmediateResult> in
+            if state.lease == nil { return .failure(ImmediateResult(admission: .ended)) }
+            guard state.taken + share > capacity || !state.waiting.isEmpty else {
                 state.admit(share)
-                return .failure(Refused(admission: .admitted))
+                return .failure(ImmediateResult(admission: .admitted))
             }
             guard mayWait else {
-                return .failure(Refused(admission: .timedOut(ahead: state.waiting.count + state.inside)))
+                return .failure(ImmediateResult(admission: .timedOut(ahead: state.waiting.count + state.inside)))
             }
             let entry = (ticket: state.nextTicket, turn: Promise<Admission>())
             state.nextTicket += 1
@@ -159,7 +161,7 @@ final class ReentrantScope: Sendable {
         }
     }
 
-    private struct Refused: Error { var admission: Admission }
+    private struct ImmediateResult: Error { var admission: Admission }
 
     private func wait(
         _ ticket: Int, _ turn: Promise<Admission>, until deadline: ContinuousClock.Instant?
@@ -170,7 +172,7 @@ final class ReentrantScope: Sendable {
             }
         }
         defer { if let timer { TimerThread.shared.cancel(timer) } }
-        // A loss cancels the body, but not the unstructured tasks that it has started.
+        // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.
         let holder = lease?.holder
         let handler = holder?.onLoss { [self] reason in withdraw(ticket) { _ in .lost(reason) } }
         defer { if let handler { holder?.forgetLossHandler(handler) } }
@@ -188,39 +190,39 @@ final class ReentrantScope: Sendable {
             let ahead = index + state.inside
             return ((state.waiting.remove(at: index).turn, ahead), admitNext(&state))
         }
-        // A scope that was admitted before stays inside.
+        // If the scope was already admitted, there is nothing to withdraw and it stays inside.
         if let withdrawn { withdrawn.turn.resolve(admission(withdrawn.ahead)) }
         for turn in next { turn.resolve(.admitted) }
     }
 
-    /// Admits the first waiting scopes for which there is room.
+    /// Admits waiting scopes in order for as long as they fit the remaining capacity.
     private func admitNext(_ state: inout State) -> [Promise<Admission>] {
         var admitted: [Promise<Admission>] = []
-        while let first = state.waiting.first, state.taken + first.share <= room {
+        while let first = state.waiting.first, state.taken + first.share <= capacity {
             state.admit(first.share)
             admitted.append(state.waiting.removeFirst().turn)
         }
         return admitted
     }
 
-    /// Takes note of the end of a scope that was admitted with `claim`.
+    /// Records that a nested scope that was admitted with `claim` has ended.
     func leave(_ claim: Claim) {
-        let (next, isVacant) = state.withLock { state -> ([Promise<Admission>], Bool) in
+        let (next, isDrained) = state.withLock { state -> ([Promise<Admission>], Bool) in
             state.inside -= 1
             state.taken -= Self.share(of: claim)
             return (admitNext(&state), state.lease == nil && state.inside == 0)
         }
         for turn in next { turn.resolve(.admitted) }
-        if isVacant { self.isVacant.resolve(()) }
+        if isDrained { self.isDrained.resolve(()) }
     }
 
-    /// Leaves the scope around this one, if it has joined that.
-    func leaveOuter() { if hasJoined { around?.leave(asked) } }
+    /// Leaves the enclosing scope, if this scope joined it.
+    func leaveOuter() { if hasJoined { enclosing?.leave(requestedClaim) } }
 
-    // MARK: The end
+    // MARK: Ending
 
-    /// Ends this scope: admits no more scopes, and waits for those that are inside. Cancellation does not cut this
-    /// short.
+    /// Ends this scope. Stops admitting nested scopes and waits for those that are inside, even if the task is
+    /// cancelled.
     func end() async {
         let (waiting, inside) = state.withLock { state in
             state.lease = nil
@@ -228,6 +230,6 @@ final class ReentrantScope: Sendable {
             return (state.waiting, state.inside)
         }
         for entry in waiting { entry.turn.resolve(.ended) }
-        if inside > 0 { await isVacant.value() }
+        if inside > 0 { await isDrained.value() }
     }
 }

@@ -2,35 +2,35 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// One turn with a contender that the tasks of a process share. It has the state that belongs to a single lease.
+/// One task's turn on a contender that the tasks of a process share. It stores the state of that task's lease.
 final class LocalTurn: LeaseHolder {
     typealias Turn = TurnMachine<TurnWaiter>.Turn
 
     let turn: Turn
     let contender: Contender
     private let turns: ProcessTurns
-    private let tenure: Locked<Tenure<LeaseEvent>>
+    private let holdState: Locked<Tenure<LeaseEvent>>
 
-    /// - Parameter revocation: A request to give up the lock that arrived before the turn began.
+    /// - Parameter revocation: A revocation request that arrived before the turn began.
     init(_ turn: Turn, of contender: Contender, _ turns: ProcessTurns, revocation: LeaseEvent?) {
         self.turn = turn
         self.contender = contender
         self.turns = turns
-        tenure = Locked(Tenure(lastingEvent: revocation))
+        holdState = Locked(Tenure(lastingEvent: revocation))
     }
 
-    func withTenure<R: Sendable>(_ body: (inout Tenure<LeaseEvent>) -> R) -> R { tenure.withLock { body(&$0) } }
+    func withTenure<R: Sendable>(_ body: (inout Tenure<LeaseEvent>) -> R) -> R { holdState.withLock { body(&$0) } }
 
     func lossByNow(_ stage: BodyStage?) -> LossReason? {
-        let (loss, isReleased) = tenure.withLock { tenure in
-            if let stage { tenure.bodyStage = stage }
-            return (tenure.loss, tenure.isReleased)
+        let (loss, isReleased) = holdState.withLock { holdState in
+            if let stage { holdState.bodyStage = stage }
+            return (holdState.loss, holdState.isReleased)
         }
         if loss != nil || isReleased { return loss }
         return contender.lossByNow(nil)
     }
 
-    /// Tells the holder that the lease is over. The turn itself ends later.
+    /// Notifies the holder that the lease is lost. The turn itself ends later.
     func endEarly(_ reason: LossReason) { lost(reason) }
 
     @discardableResult
@@ -41,17 +41,17 @@ final class LocalTurn: LeaseHolder {
     }
 
     func release() async {
-        // If the turn passes to another task, or the lock is kept for the next one, there is nothing to wait for. Only
-        // the last turn waits for the servers.
+        // Only the last turn waits for the server. There is nothing to wait for if the turn passes to another task, or
+        // if the process keeps the lock for a future turn.
         guard endTenure(), let departing = turns.ended(self) else { return }
         await departing.release()
     }
 
-    /// Passes the turn on. The znode stays, since the next turn in this process has a larger token.
+    /// Ends the turn so that the next one can start. The znode is kept, because the next turn has a larger token.
     func takeAway(after limit: Duration) {
         guard requestRelease(), withTenure(\.bodyStage) != .over else { return }
         contender.client.configuration.logger.report(
-            .error, "a holder kept its turn with a lock for too long and did not stop: the next turn begins",
+            .error, "a holder exceeded maximumHold during its turn and did not stop; starting the next turn",
             metadata: ["zookeeper.lock.path": "\(contender.path)", "zookeeper.lock.limit": "\(limit)"])
     }
 }

@@ -1,30 +1,31 @@
 import ZooKeeper
 
 extension ProcessTurns {
-    // Not inlined. Otherwise the frame of every acquire, of which ten thousand may wait, would have room for the two
-    // kilobytes that only this one needs.
+    // Not inlined, because that would add two kilobytes to the async frame of every acquire, including those that do
+    // not take turns. Ten thousand of those may be waiting.
 
     /// See ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
     ///
     /// - Parameters:
-    ///   - share: The share of the lock that the task asks for.
-    ///   - entrance: The entrance of that lock, which may have a ``DistributedLock/Options/maximumHold`` of its own.
+    ///   - share: The requested lock's reference to the shared turns.
+    ///   - lockQueue: That lock's queue, which can have its own ``DistributedLock/Options/maximumHold``.
     @inline(never) func acquire(
-        _ share: Share, _ entrance: QueueEntrance, timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?,
+        _ share: Share, _ lockQueue: QueueEntrance, timeout: Duration?,
+        onPosition: (@Sendable (QueuePosition) -> Void)?,
         file: String, line: Int
     ) async throws(LockError) -> Lease {
-        try entrance.check(timeout)
-        if Task.isCancelled { throw .cancelled(entrance.path) }
-        let observed = ObservedWait(entrance)
+        try lockQueue.check(timeout)
+        if Task.isCancelled { throw .cancelled(lockQueue.path) }
+        let observed = ObservedWait(lockQueue)
         if let turn = take() {
             onPosition?(turn.contender.position(ahead: 0))
-            if let limit = entrance.configuration.maximumHold { turn.limitHold(to: limit) }
+            if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
             observed.ended(with: lease, isHandover: false)
             return lease
         }
         do throws(LockError) {
-            let lease = try await wait(share, entrance, timeout, onPosition, file, line)
+            let lease = try await wait(share, lockQueue, timeout, onPosition, file, line)
             observed.ended(with: lease, isHandover: true)
             return lease
         } catch {
@@ -34,30 +35,30 @@ extension ProcessTurns {
     }
 
     private func wait(
-        _ share: Share, _ entrance: QueueEntrance, _ timeout: Duration?,
+        _ share: Share, _ lockQueue: QueueEntrance, _ timeout: Duration?,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
-        let plan = try WaitPlan(entrance, timeout: timeout)
+        let plan = try WaitPlan(lockQueue, timeout: timeout)
         defer { plan.end() }
         do throws(LockError) {
-            return try await wait(share, entrance, following: plan, onPosition, file, line)
+            return try await wait(share, lockQueue, following: plan, onPosition, file, line)
         } catch {
             throw plan.explaining(error)
         }
     }
 
     private func wait(
-        _ share: Share, _ entrance: QueueEntrance, following plan: WaitPlan,
+        _ share: Share, _ lockQueue: QueueEntrance, following plan: WaitPlan,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
-        if entrance.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
+        if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
         let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
         let waiter = TurnWaiter(
-            maximumHold: entrance.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
+            maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
         if let ahead = ask(waiter, mayWait: timeout != .zero, for: share) {
-            throw .timedOut(entrance.path, ahead: ahead, holder: nil)
+            throw .timedOut(lockQueue.path, ahead: ahead, holder: nil)
         }
-        if let limit = timeout == .zero ? entrance.client.configuration.requestTimeout : timeout {
+        if let limit = timeout == .zero ? lockQueue.client.configuration.requestTimeout : timeout {
             let due = ContinuousClock.now + limit.bounded
             waiter.waits(
                 until: TimerThread.shared.schedule(at: due) { [weak self, weak waiter] in
@@ -75,38 +76,38 @@ extension ProcessTurns {
         }
         switch waiter.outcome {
         case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
-        case .left(.timedOut, _) where timeout == .zero: throw entrance.noAnswer(on: entrance.path)
-        case .left(let departure, let ahead): throw await error(departure, ahead)
-        case .departed(let departure, let contender): throw await error(departure, contender)
-        case nil: throw .cancelled(entrance.path)
+        case .left(.timedOut, _) where timeout == .zero: throw lockQueue.noAnswer(on: lockQueue.path)
+        case .left(let reason, let ahead): throw await error(reason, ahead)
+        case .departed(let reason, let contender): throw await error(reason, contender)
+        case nil: throw .cancelled(lockQueue.path)
         }
     }
 
-    /// Returns the error for a task that has left while others of this process go on waiting.
-    private func error(_ departure: QueueMachine.Departure, _ localAhead: Int) async -> LockError {
-        guard departure == .timedOut else { return error(departure) }
+    /// Returns the error for a task that stopped waiting while other tasks in this process continue to wait.
+    private func error(_ reason: QueueMachine.Departure, _ localAhead: Int) async -> LockError {
+        guard reason == .timedOut else { return error(reason) }
         if let node = heldNode {
             let owner = Owner.current(
                 label: entrance.configuration.label, payload: entrance.configuration.payload, takesTurns: true)
             return .timedOut(entrance.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
         }
-        guard let contender = entering, let look = contender.driver.lastLook else {
+        guard let contender = entering, let position = contender.driver.lastLook else {
             return .timedOut(entrance.path, ahead: nil, holder: nil)
         }
-        let holder = await contender.holder(look, entrance.path)
-        return .timedOut(entrance.path, ahead: look.count + localAhead, holder: holder)
+        let holder = await contender.holder(position, entrance.path)
+        return .timedOut(entrance.path, ahead: position.count + localAhead, holder: holder)
     }
 
-    /// Returns the error for a task whose entry into the queue has failed or was withdrawn.
-    private func error(_ departure: QueueMachine.Departure, _ contender: Contender) async -> LockError {
+    /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
+    private func error(_ reason: QueueMachine.Departure, _ contender: Contender) async -> LockError {
         guard contender.departed == nil else { return await contender.error() }
-        // The lock was granted when nobody wanted it any more.
+        // The lock was granted after the last task had stopped waiting.
         await contender.release()
-        return error(departure)
+        return error(reason)
     }
 
-    private func error(_ departure: QueueMachine.Departure) -> LockError {
-        switch departure {
+    private func error(_ reason: QueueMachine.Departure) -> LockError {
+        switch reason {
         case .failed(let failure, let operation):
             .session(failure.error(operation: operation, path: entrance.path))
         case .timedOut: .timedOut(entrance.path, ahead: 0, holder: nil)

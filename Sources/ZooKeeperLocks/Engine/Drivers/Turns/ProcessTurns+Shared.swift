@@ -1,8 +1,8 @@
 import Locking
 import ZooKeeper
 
-/// Sharing a contender among all locks of one client that have the same path, and that would create the same znode and
-/// keep it in the same way.
+/// Shares one contender among all locks of a client that have the same path and would create and manage their znode in
+/// the same way.
 extension ProcessTurns {
     fileprivate struct Key: Hashable, Sendable {
         var client: ObjectIdentifier
@@ -15,10 +15,10 @@ extension ProcessTurns {
         var naming: ContenderNaming
         var awaitsRelease: Bool
 
-        init(_ entrance: QueueEntrance) {
-            let configuration = entrance.configuration
-            client = ObjectIdentifier(entrance.client)
-            path = entrance.path
+        init(_ lockQueue: QueueEntrance) {
+            let configuration = lockQueue.configuration
+            client = ObjectIdentifier(lockQueue.client)
+            path = lockQueue.path
             turns = configuration.turns
             label = configuration.label
             payload = configuration.payload
@@ -31,8 +31,8 @@ extension ProcessTurns {
 
     private struct Reference: Sendable {
         weak var share: Share?
-        /// The address of the share, as a number. With an `ObjectIdentifier` beside the weak reference, code that Swift
-        /// 6.3.1 has compiled crashes when it looks up an entry.
+        /// The address of the share, stored as an integer. With an `ObjectIdentifier` next to the weak reference, code
+        /// compiled by Swift 6.3.1 crashes when it looks up an entry.
         var address: UInt
 
         init(_ share: Share) {
@@ -41,11 +41,11 @@ extension ProcessTurns {
         }
     }
 
-    /// A reference that keeps the turns alive. Each lock that takes part has it, and so do the turns themselves while
-    /// there is a znode. So a lock that is created for each use finds the same turns again, and nothing is left of them
-    /// when they are no longer needed.
+    /// A reference that keeps a `ProcessTurns` alive. Every participating lock retains it, and so does the
+    /// `ProcessTurns` itself while it has a znode. A lock value that is created for each use therefore finds the same
+    /// turns, and they are deallocated once they are no longer needed.
     ///
-    /// This is a separate object because counting references is slower for an object that has weak references.
+    /// This is a separate object because reference counting is slower for an object that has weak references.
     final class Share: Sendable {
         let turns: ProcessTurns
         private let key: Key
@@ -57,23 +57,24 @@ extension ProcessTurns {
 
         deinit {
             let (key, address) = (key, address)
-            // Another share may have taken its place by now.
+            // Another share may have replaced this one in the registry by now.
             ProcessTurns.all.withLock { if $0[key]?.address == address { $0[key] = nil } }
         }
 
         fileprivate var address: UInt { UInt(bitPattern: ObjectIdentifier(self)) }
     }
 
-    /// The shares that exist. Each of them keeps its client alive, so no other client can have the same identifier.
+    /// The registry of live shares. Each share retains its client, so no other client can reuse that identifier.
     private static let all = Locked<[Key: Reference]>([:])
 
-    /// Returns the share of the turns that a lock with this entrance takes part in; `nil` if the lock is strictly fair.
-    static func shared(_ entrance: QueueEntrance) -> Share? {
-        guard let limits = entrance.configuration.turns else { return nil }
-        let key = Key(entrance)
+    /// Returns the share for a lock that uses `lockQueue`, or `nil` if the lock has strict fairness.
+    static func shared(_ lockQueue: QueueEntrance) -> Share? {
+        guard let limits = lockQueue.configuration.turns else { return nil }
+        let key = Key(lockQueue)
         return all.withLock { all in
             if let share = all[key]?.share { return share }
-            let share = Share(ProcessTurns(entrance, maxConsecutive: limits.maxConsecutive, linger: limits.linger), key)
+            let share = Share(
+                ProcessTurns(lockQueue, maxConsecutive: limits.maxConsecutive, linger: limits.linger), key)
             all[key] = Reference(share)
             return share
         }

@@ -1,9 +1,9 @@
 import Locking
 import ZooKeeper
 
-/// Steps of the machine, and carrying out what it decides.
+/// Advances the state machine and performs its actions.
 extension ProcessTurns {
-    /// What is done outside the lock.
+    /// Work to perform after the state mutex has been unlocked.
     enum Work {
         case grant(TurnWaiter, LocalTurn)
         case lose(LocalTurn, LossReason)
@@ -14,7 +14,7 @@ extension ProcessTurns {
         case refuse(TurnWaiter)
         case look(Contender, node: Int)
         case wake(at: Duration)
-        /// Keeps the share until the lock is left, so that its last reference is not dropped under the lock.
+        /// Retains the share until the mutex is unlocked, so that it is never deallocated under the mutex.
         case letGo(Share)
     }
 
@@ -29,15 +29,15 @@ extension ProcessTurns {
         return result
     }
 
-    /// Returns the machine's actions with the contenders and turns that they concern. The caller has the lock, so that
-    /// these cannot change in between.
+    /// Returns the machine's pending actions, resolved to the contenders and turns that they apply to. The caller must
+    /// hold the state mutex, so that those cannot change in the meantime.
     func prepare(_ state: inout State) -> [Work] {
-        var work = works(&state)
+        var work = workItems(&state)
         if state.machine.node == .none, let share = state.share.take() { work.append(.letGo(share)) }
         return work
     }
 
-    private func works(_ state: inout State) -> [Work] {
+    private func workItems(_ state: inout State) -> [Work] {
         state.machine.takeActions().compactMap { action in
             switch action {
             case .grant(let waiter, let turn):
@@ -56,12 +56,12 @@ extension ProcessTurns {
             case .giveBack(let node):
                 let watch = state.watch?.node == node ? state.watch : nil
                 if watch != nil { state.watch = nil }
-                // The contender is kept if it still has to tell the last task that left.
+                // Keep the contender if it still has to notify the last task that stopped waiting.
                 let contender =
                     state.leaving[node] == nil
                     ? state.contenders.removeValue(forKey: node) : state.contenders[node]
                 if let contender { state.previous = contender.node }
-                // A timer that is no longer needed must not keep anything alive.
+                // Cancel a timer that is no longer needed, so that it does not retain this object.
                 let timer = state.machine.wakesAt == nil ? state.timer : nil
                 if timer != nil { state.timer = nil }
                 return contender.map { .giveBack($0, watch.map { ($0.session, $0.id) }, timer) }
@@ -82,11 +82,11 @@ extension ProcessTurns {
     }
 
     private func contender(_ node: Int, onlyIfAvailable: Bool) -> Contender {
-        // A strong reference, since a contender in the queue must have somebody to report to.
+        // Capture `self` strongly, because it must receive reports for as long as the contender is in the queue.
         let driver = QueueDriver(entrance, onlyIfAvailable: onlyIfAvailable, takesTurns: true) { [self] in
             positionTold(node, $0)
         }
-        // During a graceful shutdown the contender waits for as long as any task in the line does.
+        // During a graceful shutdown, the contender keeps waiting for as long as any local task does.
         return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: true) {
             [self] in told(node, $0)
         }
@@ -97,12 +97,12 @@ extension ProcessTurns {
             let now = now
             step { $0.machine.woken(at: now) }
         }
-        let needless = state.withLock { state -> TimerThread.ID? in
+        let obsolete = state.withLock { state -> TimerThread.ID? in
             guard state.machine.wakesAt == due else { return timer }
             defer { state.timer = timer }
             return state.timer
         }
-        if let needless { TimerThread.shared.cancel(needless) }
+        if let obsolete { TimerThread.shared.cancel(obsolete) }
     }
 
     func perform(_ work: [Work]) {
@@ -111,14 +111,14 @@ extension ProcessTurns {
             case .grant(let waiter, let turn): waiter.conclude(.granted(turn))
             case .lose(let turn, let reason): turn.lost(reason)
             case .enter(let contender): contender.driver.enterQueue()
-            case .withdraw(let contender, let departure): contender.giveUp(departure)
+            case .withdraw(let contender, let reason): contender.giveUp(reason)
             case .giveBack(let contender, let watch, let timer):
                 contender.requestRelease()
                 if let timer { TimerThread.shared.cancel(timer) }
                 if let watch { watch.session.forgetWatch(watch.id) }
             case .fail(let waiters, let contender):
-                let departure = contender.departed?.reason ?? .cancelled
-                for waiter in waiters { waiter.conclude(.departed(departure, contender)) }
+                let reason = contender.departed?.reason ?? .cancelled
+                for waiter in waiters { waiter.conclude(.departed(reason, contender)) }
             case .refuse(let waiter): waiter.conclude(.left(.unavailable, ahead: 0))
             case .look(let contender, let node): look(contender, node)
             case .wake(let due):

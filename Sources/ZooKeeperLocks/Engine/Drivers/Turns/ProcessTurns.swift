@@ -1,10 +1,10 @@
 import Locking
 import ZooKeeper
 
-/// Drives one ``TurnMachine``: the contender that the tasks of this process share, for one client and path.
+/// Drives the ``TurnMachine`` for one client and path, whose contender is shared by the tasks of this process.
 ///
-/// A turn takes one step of the machine under a lock, and the resumption of a task. The servers are asked only when the
-/// znode comes and goes.
+/// Passing a turn costs one step of the machine under a mutex, plus resuming a task. The server is involved only when
+/// the znode is created or deleted.
 final class ProcessTurns: Sendable {
     typealias Machine = TurnMachine<TurnWaiter>
 
@@ -12,23 +12,22 @@ final class ProcessTurns: Sendable {
         var machine: Machine
         /// The contenders that still have something to report to the machine.
         var contenders: [Int: Contender] = [:]
-        /// The turn that is under way in this process.
+        /// The turn that is in progress in this process.
         var holder: LocalTurn?
-        /// The latest request to give up the lock, and the node that it was written to.
+        /// The latest revocation request, and the znode that it was written to.
         var revocation: (node: Int, event: LeaseEvent)?
-        /// The last task that left the line, for each entry that is being withdrawn. It is told when that is done.
+        /// For each contender being withdrawn, the last task that stopped waiting. It is resumed after the withdrawal.
         var leaving: [Int: TurnWaiter] = [:]
         var watch: (node: Int, session: Session, id: WatchID)?
-        /// Wakes the machine when the linger time may be over.
+        /// Wakes the machine when the linger time may have elapsed.
         var timer: TimerThread.ID?
-        /// The znode that was given back last.
+        /// The most recently released znode.
         var previous: NodePath?
-        /// The last news of the place in the queue, and the node that it was told of.
-        var position: (node: Int, told: QueuePosition)?
-        /// The latest node that others were ahead of.
+        /// The most recently reported queue position, and the znode that it applies to.
+        var position: (node: Int, reported: QueuePosition)?
+        /// The most recent znode that had to wait behind other contenders.
         var hasWaited: Int?
-        /// Lets locks that are created in the meantime find these turns; `nil` when there is no znode, and none is
-        /// wanted.
+        /// Keeps these turns registered so that newly created locks find them; `nil` when no znode exists or is needed.
         var share: Share?
     }
 
@@ -37,17 +36,17 @@ final class ProcessTurns: Sendable {
     let state: Locked<State>
     let start = Uptime.now
 
-    init(_ entrance: QueueEntrance, maxConsecutive: Int, linger: Duration) {
-        self.entrance = entrance
+    init(_ lockQueue: QueueEntrance, maxConsecutive: Int, linger: Duration) {
+        self.entrance = lockQueue
         state = Locked(
             State(machine: Machine(maxConsecutive: maxConsecutive, linger: linger.bounded)))
     }
 
     var now: Duration { Uptime.now - start }
 
-    // MARK: Requests of tasks
+    // MARK: Task requests
 
-    /// Takes a turn if there is one to be had without waiting.
+    /// Takes a turn if one is available without waiting.
     func take() -> LocalTurn? {
         while true {
             let (turn, work) = state.withLock { state -> (LocalTurn?, [Work]) in
@@ -58,41 +57,42 @@ final class ProcessTurns: Sendable {
             }
             perform(work)
             guard let turn else { return nil }
-            // The lease may be over although nobody has been told yet.
+            // The lease may have expired without the loss having been reported yet.
             guard turn.contender.lossByNow(nil) != nil else { return turn }
             turn.requestRelease()
         }
     }
 
-    /// Puts a task in the line, or gives it a turn at once.
+    /// Adds a task to the local queue, or grants it a turn immediately.
     ///
-    /// - Parameter share: The share of the lock that the task asks for.
-    /// - Returns: How many tasks are ahead in this process, if the task does not want to wait for them; otherwise
-    ///   `nil`.
+    /// - Parameter share: The requested lock's reference to these turns.
+    /// - Returns: The number of tasks ahead in this process if the task was rejected because it cannot wait for them;
+    ///   otherwise `nil`.
     func ask(_ waiter: TurnWaiter, mayWait: Bool, for share: Share) -> Int? {
-        let (answer, contender, queued) = step { state -> (Machine.Answer, Contender?, QueuePosition?) in
-            let answer = state.machine.ask(waiter, mayWait: mayWait)
+        let (result, contender, queued) = step { state -> (Machine.Answer, Contender?, QueuePosition?) in
+            let result = state.machine.ask(waiter, mayWait: mayWait)
             state.share = share
             if case .entering(let node, _) = state.machine.node, let position = state.position, position.node == node {
-                return (answer, nil, position.told)
+                return (result, nil, position.reported)
             }
             guard case .held(let node, _) = state.machine.node, let contender = state.contenders[node] else {
-                return (answer, nil, nil)
+                return (result, nil, nil)
             }
-            if case .taken(let turn) = answer {
+            if case .taken(let turn) = result {
                 waiter.conclude(.granted(begin(turn, of: contender, &state)))
             }
-            return (answer, contender, nil)
+            return (result, contender, nil)
         }
-        switch answer {
+        switch result {
         case .taken: break
         case .waits(let ticket, let ahead):
-            if let tell = waiter.onPosition, var position = contender?.position(ahead: 0) ?? queued {
+            if let onPosition = waiter.onPosition, var position = contender?.position(ahead: 0) ?? queued {
                 position.ahead += ahead
-                tell(position)
+                onPosition(position)
             }
-            if let departure = waiter.waits(with: ticket) { leave(waiter, ticket, departure) }
-            // The tasks in the line are told when a shutdown begins. A task that joins later finds out here.
+            if let reason = waiter.waits(with: ticket) { leave(waiter, ticket, reason) }
+            // Tasks that are already queued are notified when a shutdown begins. This check covers those that join
+            // later.
             leaveIfShuttingDown(waiter)
         case .refused(let ahead): return ahead
         }
@@ -103,23 +103,23 @@ final class ProcessTurns: Sendable {
         if entrance.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { leave(waiter, .shuttingDown) }
     }
 
-    func leave(_ waiter: TurnWaiter, _ departure: QueueMachine.Departure) {
-        if let ticket = waiter.leave(departure) { leave(waiter, ticket, departure) }
+    func leave(_ waiter: TurnWaiter, _ reason: QueueMachine.Departure) {
+        if let ticket = waiter.leave(reason) { leave(waiter, ticket, reason) }
     }
 
-    private func leave(_ waiter: TurnWaiter, _ ticket: UInt64, _ departure: QueueMachine.Departure) {
+    private func leave(_ waiter: TurnWaiter, _ ticket: UInt64, _ reason: QueueMachine.Departure) {
         let now = now
         let leave = step { $0.machine.leave(ticket, at: now) }
-        if case .left(_, let ahead) = leave { waiter.conclude(.left(departure, ahead: ahead)) }
+        if case .left(_, let ahead) = leave { waiter.conclude(.left(reason, ahead: ahead)) }
     }
 
     /// Ends a turn.
     ///
-    /// - Returns: The contender, if it leaves the queue because of that and no other follows it; otherwise `nil`.
+    /// - Returns: The contender, if it now leaves the queue and no new contender replaces it; otherwise `nil`.
     @discardableResult
     func ended(_ turn: LocalTurn) -> Contender? {
         let node = turn.turn.node
-        // A lease that is over is not passed on.
+        // Never pass an expired lease on to the next turn.
         if let loss = turn.contender.lossByNow(nil) { lost(node, loss) }
         let now = now
         return step { state in
@@ -129,7 +129,7 @@ final class ProcessTurns: Sendable {
         }
     }
 
-    /// The znode by which this process holds the lock; `nil` if it does not.
+    /// The znode with which this process holds the lock, or `nil` if it does not hold it.
     var heldNode: NodePath? {
         state.withLock { state -> Contender? in
             guard case .held(let node, _) = state.machine.node else { return nil }
@@ -137,7 +137,7 @@ final class ProcessTurns: Sendable {
         }?.node
     }
 
-    /// The contender that waits in the queue for this process; `nil` if there is none.
+    /// The contender that is waiting in the queue on behalf of this process, or `nil` if there is none.
     var entering: Contender? {
         state.withLock { state in
             guard case .entering(let node, _) = state.machine.node else { return nil }
@@ -145,11 +145,11 @@ final class ProcessTurns: Sendable {
         }
     }
 
-    // MARK: Reports of the contender
+    // MARK: Contender reports
 
     func told(_ node: Int, _ report: Contender.Report) {
         switch report {
-        case .happened(let event): happened(event, node)
+        case .happened(let event): forward(event, node)
         case .clientShutsDown:
             step { $0.machine.revoked(node) }
             for waiter in state.withLock(\.machine.line.waiting) { leaveIfShuttingDown(waiter) }
@@ -163,11 +163,11 @@ final class ProcessTurns: Sendable {
             // The contender's machine is still busy with the grant; see ``MachineDriver/post(_:of:)``.
             contender.driver.whenAtRest { [self] in
                 perform(work)
-                // A shutdown that began in the meantime had no holder to tell.
+                // If a shutdown began in the meantime, there was no holder to notify, so apply it now.
                 if entrance.client.isShuttingDown { step { $0.machine.revoked(node) } }
             }
             if let waiter = state.withLock({ $0.leaving.removeValue(forKey: node) }) {
-                // The lock was granted all the same, and is released again.
+                // The lock was granted despite the withdrawal, and is being released again.
                 state.withLock { _ = $0.contenders.removeValue(forKey: node) }
                 waiter.conclude(.departed(waiter.departure ?? .cancelled, contender))
             }
@@ -184,8 +184,8 @@ final class ProcessTurns: Sendable {
         }
     }
 
-    /// Passes an event of the znode to the turn that is under way at that moment.
-    private func happened(_ event: LeaseEvent, _ node: Int) {
+    /// Forwards an event of the znode to the turn that is currently in progress.
+    private func forward(_ event: LeaseEvent, _ node: Int) {
         let holder = step { state in
             if event.isLasting {
                 state.revocation = (node, event)
@@ -208,29 +208,30 @@ final class ProcessTurns: Sendable {
             return state.machine.line.waiting
         }
         for (index, waiter) in waiters.enumerated() {
-            guard let tell = waiter.onPosition else { continue }
+            guard let onPosition = waiter.onPosition else { continue }
             var position = position
             position.ahead += index
-            tell(position)
+            onPosition(position)
         }
     }
 
-    // MARK: Others in the queue
+    // MARK: Other contenders
 
     func look(_ contender: Contender, _ node: Int) {
         guard let session = contender.session else { return step { $0.machine.lookFailed(node) } }
         let path = entrance.path
         do {
             let id = try session.reserveWatch(on: path, by: .children) { [self] result in
-                // The own znode already exists, so somebody else has come. The end of a session is reported separately.
+                // Our znode already exists, so a change means that another contender has joined. The end of a session
+                // is reported separately.
                 if case .success = result { step { $0.machine.sawOthers(node) } }
             }
-            let isOver = state.withLock { state in
+            let isNoLongerHeld = state.withLock { state in
                 guard case .held(node, _) = state.machine.node else { return true }
                 state.watch = (node, session, id)
                 return false
             }
-            if isOver { return session.forgetWatch(id) }
+            if isNoLongerHeld { return session.forgetWatch(id) }
             let deadline = ContinuousClock.now + entrance.client.configuration.requestTimeout
             session.submit(.children(path, watch: id), deadline: deadline) { [self] result in
                 guard case .success(.children(let names, _)) = result else {

@@ -1,13 +1,13 @@
 import Locking
 import ZooKeeper
 
-/// A task that waits for its turn in the process.
+/// A task that is waiting for its turn within the process.
 final class TurnWaiter: Sendable {
     enum Outcome: Sendable {
         case granted(LocalTurn)
-        /// The task has left the line. `ahead` counts the tasks that were ahead in this process.
+        /// The task left the local queue. `ahead` is the number of tasks that were ahead of it in this process.
         case left(QueueMachine.Departure, ahead: Int)
-        /// The entry into the queue has failed, or was withdrawn.
+        /// The shared contender failed to enter the queue, or was withdrawn from it.
         case departed(QueueMachine.Departure, Contender)
     }
 
@@ -33,21 +33,21 @@ final class TurnWaiter: Sendable {
 
     var outcome: Outcome? { state.withLock { $0.outcome } }
 
-    /// Why the task does not want to wait any longer; `nil` if it does.
+    /// The reason why the task wants to stop waiting, or `nil` if it wants to continue.
     var departure: QueueMachine.Departure? { state.withLock { $0.departure } }
 
     /// Resumes `continuation` when there is an outcome.
     func wait(_ continuation: UnsafeContinuation<Void, Never>) {
-        let isOver = state.withLock { state in
+        let hasOutcome = state.withLock { state in
             if state.outcome == nil { state.continuation = continuation }
             return state.outcome != nil
         }
-        if isOver { continuation.resume() }
+        if hasOutcome { continuation.resume() }
     }
 
-    /// Sets the ticket that the task leaves the line with.
+    /// Stores the ticket that identifies the task in the local queue.
     ///
-    /// - Returns: Why the task does not want to wait, if it gave up before it had a ticket; otherwise `nil`.
+    /// - Returns: The exit reason if the task stopped waiting before it had a ticket; otherwise `nil`.
     func waits(with ticket: UInt64) -> QueueMachine.Departure? {
         state.withLock { state in
             state.ticket = ticket
@@ -56,25 +56,26 @@ final class TurnWaiter: Sendable {
     }
 
     func waits(until timer: TimerThread.ID) {
-        let isOver = state.withLock { state in
+        let hasOutcome = state.withLock { state in
             state.timer = timer
             return state.outcome != nil
         }
-        if isOver { TimerThread.shared.cancel(timer) }
+        if hasOutcome { TimerThread.shared.cancel(timer) }
     }
 
-    /// Records that the task does not want to wait any longer.
+    /// Records that the task wants to stop waiting.
     ///
-    /// - Returns: The ticket to leave the line with; `nil` if there is none yet, or if the task is already leaving.
-    func leave(_ departure: QueueMachine.Departure) -> UInt64? {
+    /// - Returns: The ticket to remove from the local queue, or `nil` if the task has no ticket yet or is already
+    ///   leaving.
+    func leave(_ reason: QueueMachine.Departure) -> UInt64? {
         state.withLock { state in
             guard state.departure == nil else { return nil }
-            state.departure = departure
+            state.departure = reason
             return state.ticket
         }
     }
 
-    /// Records the outcome and resumes the task. Only the first outcome counts.
+    /// Records the outcome and resumes the task. Later outcomes are ignored.
     func conclude(_ outcome: Outcome) {
         let settled = state.withLock { state -> (UnsafeContinuation<Void, Never>?, TimerThread.ID?)? in
             guard state.outcome == nil else { return nil }
@@ -83,7 +84,7 @@ final class TurnWaiter: Sendable {
             return (state.continuation, state.timer)
         }
         guard let (continuation, timer) = settled else { return }
-        // The time counts from now, not from when the task resumes, since that task may be the one that is stuck.
+        // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
         if case .granted(let turn) = outcome, let maximumHold { turn.limitHold(to: maximumHold) }
         if let timer { TimerThread.shared.cancel(timer) }
         continuation?.resume()
