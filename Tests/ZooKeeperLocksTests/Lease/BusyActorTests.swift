@@ -7,12 +7,12 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Callers whose actor is busy with something else when the lock is granted, or when their body has ended.
+/// Callers whose actor is busy with other work when the lock is granted or when their body ends.
 @Suite(.light) struct BusyActorTests {
-    /// On a queue of its own, which can be stopped without a thread of the pool.
-    private actor Desk {
+    /// An actor with its own dispatch queue, so that it can be blocked without occupying a cooperative pool thread.
+    private actor BlockableActor {
         private final class Executor: SerialExecutor {
-            let queue = DispatchQueue(label: "desk")
+            let queue = DispatchQueue(label: "blockable-actor")
 
             func enqueue(_ job: consuming ExecutorJob) {
                 let job = UnownedJob(job)
@@ -24,14 +24,14 @@ import ZooKeeperTestKit
         nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
         private(set) var bodies = 0
 
-        /// Nothing else happens here until the semaphore is signalled.
+        /// Blocks the actor until the semaphore is signalled.
         nonisolated func stop(until signal: DispatchSemaphore) { executor.queue.async { signal.wait() } }
 
         func work(under lock: DistributedLock) async throws { try await lock.withLock { _ in bodies += 1 } }
 
         func work(under lease: Lease) async throws { try await lease.run({ _ in bodies += 1 }, isolation: self) }
 
-        /// Stopped when the body has ended.
+        /// Blocks the actor as soon as the body has ended.
         func work(
             under lock: DistributedLock, stoppingFor signal: DispatchSemaphore, _ begun: Promise<Void>
         ) async throws {
@@ -42,14 +42,15 @@ import ZooKeeperTestKit
             }
         }
 
-        /// Stopped as soon as it waits for the claim.
+        /// Blocks the actor as soon as it starts waiting for the claim.
         func claim(from jobs: BatchClaim, stoppingFor signal: DispatchSemaphore) async throws {
             stop(until: signal)
             try await jobs.withBatch(of: ["a"], upTo: 1) { _ in bodies += 1 }
         }
     }
 
-    /// - Parameter timeout: Of the client's session. Only who is to lose it has a brief one: a busy machine ends that, too.
+    /// - Parameter timeout: The session timeout of `client`. Use a short one only if the test expects the session to
+    ///   expire, because a busy machine can also make it expire.
     private func withClients(
         timeout: Duration = .seconds(20),
         _ body: (MemoryEnsemble, _ other: ZooKeeperClient, _ client: ZooKeeperClient) async throws -> Void
@@ -64,77 +65,77 @@ import ZooKeeperTestKit
         await other.close()
     }
 
-    @Test func aBodyIsNotBegunUnderALeaseThatIsOver() async throws {
+    @Test func bodyDoesNotStartUnderAnExpiredLease() async throws {
         try await withClients(timeout: .seconds(1)) { ensemble, other, client in
-            let (desk, signal) = (Desk(), DispatchSemaphore(value: 0))
+            let (worker, signal) = (BlockableActor(), DispatchSemaphore(value: 0))
             let (lock, theirs) = (try client.lock("/lock"), try other.lock("/lock"))
             let lease = try await lock.acquire()
-            desk.stop(until: signal)
-            let work = Task { try await desk.work(under: lease) }
+            worker.stop(until: signal)
+            let work = Task { try await worker.work(under: lease) }
             try await ensemble.disconnect(client)
-            // The other one gets it when the session has ended, and with it the lease.
+            // The other client acquires the lock once the session, and with it the lease, has expired.
             let second = try await theirs.acquire()
             signal.signal()
             await #expect(throws: LockError.self) { try await work.value }
-            #expect(await desk.bodies == 0)
+            #expect(await worker.bodies == 0)
             try second.checkHeld()
             await second.release()
             try await ensemble.reconnect(client)
         }
     }
 
-    @Test func whatWasDoneUnderALeaseIsDone() async throws {
+    @Test func lossAfterTheBodyHasEndedDoesNotFailTheCall() async throws {
         try await withClients(timeout: .seconds(1)) { ensemble, other, client in
-            let (desk, signal) = (Desk(), DispatchSemaphore(value: 0))
+            let (worker, signal) = (BlockableActor(), DispatchSemaphore(value: 0))
             let (lock, theirs) = (try client.lock("/lock"), try other.lock("/lock"))
             let begun = Promise<Void>()
-            let work = Task { try await desk.work(under: lock, stoppingFor: signal, begun) }
+            let work = Task { try await worker.work(under: lock, stoppingFor: signal, begun) }
             await begun.value()
             try await ensemble.disconnect(client)
             await (try await theirs.acquire()).release()
             signal.signal()
             try await work.value
-            #expect(await desk.bodies == 1)
+            #expect(await worker.bodies == 1)
             try await ensemble.reconnect(client)
         }
     }
 
     @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 10)])
-    func theLongestHoldCountsFromTheGrant(fairness: DistributedLock.Fairness) async throws {
+    func maximumHoldIsMeasuredFromTheGrant(fairness: DistributedLock.Fairness) async throws {
         try await withClients { _, other, client in
-            let (desk, signal) = (Desk(), DispatchSemaphore(value: 0))
+            let (worker, signal) = (BlockableActor(), DispatchSemaphore(value: 0))
             var options = DistributedLock.Options()
             options.fairness = fairness
             options.maximumHold = .seconds(1)
             let lock = try client.lock("/lock", options: options)
             let theirs = try other.lock("/lock")
             let first = try await theirs.acquire()
-            let work = Task { try await desk.work(under: lock) }
+            let work = Task { try await worker.work(under: lock) }
             try await untilChildren(of: lock.path, other, count: 2)
-            desk.stop(until: signal)
+            worker.stop(until: signal)
             await first.release()
-            // Though nobody has noticed yet that it holds.
+            // The lock is forcibly released even though the blocked task has not yet noticed the grant.
             await (try await theirs.acquire(timeout: .seconds(30))).release()
             signal.signal()
             await #expect(throws: LockError.self) { try await work.value }
-            #expect(await desk.bodies == 0)
+            #expect(await worker.bodies == 0)
         }
     }
 
-    @Test func theLongestHoldOfABatchCountsFromWhenItIsClaimed() async throws {
+    @Test func maximumHoldOfABatchIsMeasuredFromTheClaim() async throws {
         try await withClients { _, other, client in
-            let (desk, signal) = (Desk(), DispatchSemaphore(value: 0))
+            let (worker, signal) = (BlockableActor(), DispatchSemaphore(value: 0))
             var options = BatchClaim.Options()
             options.maximumHold = .seconds(1)
             let (jobs, theirs) = (try client.batchClaim("/jobs", options: options), try other.batchClaim("/jobs"))
-            let work = Task { try await desk.claim(from: jobs, stoppingFor: signal) }
-            // Claimed, though nobody has noticed yet, and given away.
+            let work = Task { try await worker.claim(from: jobs, stoppingFor: signal) }
+            // Wait until the item has been claimed and forcibly released, without the blocked task noticing either.
             while try await theirs.entry(for: "a")?.isHeld != false { await Task.yield() }
             let batch = try await theirs.claim(["a"], upTo: 1)
             #expect(batch.items.map(\.attempt) == [2])
             signal.signal()
             await #expect(throws: LockError.self) { try await work.value }
-            #expect(await desk.bodies == 0)
+            #expect(await worker.bodies == 0)
             #expect(batch.isHeld)
             await batch.release()
         }

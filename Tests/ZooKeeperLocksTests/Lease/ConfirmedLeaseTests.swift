@@ -6,11 +6,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// A holder that has asked for a confirmed lease never relies on a provisional one.
+/// A holder that requires a confirmed lease never relies on a provisional one.
 @Suite(.light, .allowsForLateness(of: .milliseconds(100))) struct ConfirmedLeaseTests {
     private static let timeout = Duration.seconds(4)
 
-    private func acquire(_ kind: LeaseEndTests.Kept, _ client: ZooKeeperClient) async throws -> Lease {
+    private func acquire(_ kind: LeaseEndTests.LeaseKind, _ client: ZooKeeperClient) async throws -> Lease {
         var options = DistributedLock.Options()
         options.waitsForConfirmedLease = true
         if kind == .turn { options.fairness = .perProcess(maxConsecutive: 10) }
@@ -19,8 +19,9 @@ import ZooKeeperTestKit
             : try await client.lock("/lock", options: options).acquire()
     }
 
-    /// The handshake is recent enough to confirm a short lease, and the first write gives a longer, provisional one.
-    @Test func theFirstWriteOfASessionIsNotEnough() async throws {
+    /// The handshake is recent enough to confirm a short lease, and the first write yields a longer but provisional
+    /// one.
+    @Test func firstWriteOfASessionDoesNotConfirmTheLease() async throws {
         try await MemoryEnsemble().with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
             try await Task.sleep(for: Self.timeout * 0.7)
             let lease = try await acquire(.lock, client)
@@ -32,8 +33,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(arguments: LeaseEndTests.Kept.allCases)
-    func aProvisionalExtensionIsOnlyForOtherHolders(kind: LeaseEndTests.Kept) async throws {
+    @Test(arguments: LeaseEndTests.LeaseKind.allCases)
+    func provisionalExtensionDoesNotApplyToAConfirmedLease(kind: LeaseEndTests.LeaseKind) async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with(MemoryEnsemble.configuration.with(sessionTimeout: Self.timeout)) { client in
             let (lease, other) = (try await acquire(kind, client), try await client.lock("/plain").acquire())
@@ -41,7 +42,7 @@ import ZooKeeperTestKit
             let session = try #require(client.keeper.currentSession)
             try await ensemble.disconnect(client)
             _ = await first(of: client.states) { $0 != .connected }
-            // The evidence of a connection in which a read was answered long before the only proof.
+            // Simulate a connection on which a read completed long before the only quorum write.
             session.core.withLock { [now = Uptime.now, timeout = Self.timeout] core in
                 core.lease.clock = LeaseClock(timeout: timeout)
                 core.lease.clock.sawNoConnection(at: now - timeout * 0.7)

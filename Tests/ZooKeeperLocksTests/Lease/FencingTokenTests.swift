@@ -17,26 +17,26 @@ import Foundation
         FencingToken(rawValue: .max, turn: .max),
     ]
 
-    @Test func pairsAreComparedByTheOneThenTheOther() {
+    @Test func tokensAreComparedByCzxidThenByTurn() {
         for (index, token) in Self.inOrder.enumerated() {
             for (other, larger) in Self.inOrder.enumerated() {
                 #expect((token < larger) == (index < other))
                 #expect((token == larger) == (index == other))
-                // Not by the `rawValue` alone, as of what is RawRepresentable.
+                // These must not use `rawValue` alone, as the defaults for `RawRepresentable` would.
                 #expect((token != larger) == (index != other))
                 #expect((token.hashValue == larger.hashValue) == (index == other))
             }
         }
     }
 
-    @Test func aTokenPrintsAndParsesBack() {
+    @Test func descriptionRoundTrips() {
         #expect("\(FencingToken(rawValue: 4_294_967_312))" == "4294967312")
         #expect("\(FencingToken(rawValue: 4_294_967_312, turn: 7))" == "0000000100000010.00000007")
         #expect("\(FencingToken(rawValue: .max, turn: .max))" == "7fffffffffffffff.ffffffff")
         for token in Self.inOrder { #expect(FencingToken(token.description) == token) }
     }
 
-    @Test func theTextOfTokensWithTurnsSortsAsTheyDo() {
+    @Test func descriptionsOfTokensWithTurnsSortInTokenOrder() {
         let tokens = Self.inOrder.filter { $0.turn != nil }
         #expect(tokens.map(\.description) == tokens.map(\.description).sorted())
         #expect(Set(tokens.map(\.description.count)) == [25])
@@ -49,11 +49,11 @@ import Foundation
         "0000000100000010.0000000g", "0000000100000010.0000000A", "+000000100000010.00000007",
         "0000000100000010.00000007.", "0000000100000010.00000007\n", "0000000100000010.-0000007",
     ])
-    func whatIsNoTokenIsNotRead(text: String) {
+    func malformedTokenTextIsRejected(text: String) {
         #expect(FencingToken(text) == nil)
     }
 
-    @Test func itIsCodedAsANumberOrWithATurnAsText() throws {
+    @Test func tokenIsEncodedAsANumberOrAsTextIfItHasATurn() throws {
         let encoder = JSONEncoder()
         let plain = try encoder.encode([FencingToken(rawValue: 12)])
         #expect(String(decoding: plain, as: UTF8.self) == "[12]")

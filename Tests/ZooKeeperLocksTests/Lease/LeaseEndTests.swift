@@ -10,20 +10,20 @@ import Glibc
 import Darwin
 #endif
 
-/// What is under way when a lease ends, and what is said of whoever held it.
+/// How calls that are in progress behave when a lease ends, and what is logged about the holder.
 @Suite(.light) struct LeaseEndTests {
-    static let blame = "ignores its cancellation"
+    static let overrunMessage = "ignores its cancellation"
 
-    /// With answers that are waited for much longer than a lease lasts.
-    static func patient(_ lines: Recorder<String>) -> ZooKeeperClient.Configuration {
+    /// Returns a configuration whose request timeout is much longer than a lease.
+    static func longRequestTimeout(_ lines: Recorder<String>) -> ZooKeeperClient.Configuration {
         var configuration = MemoryEnsemble.configuration.logging(to: lines)
         configuration.sessionTimeout = .seconds(2)
         configuration.requestTimeout = .seconds(60)
         return configuration
     }
 
-    /// By the servers' clocks, which may run faster by so much, the session lasts for its whole timeout.
-    @Test func aLeaseIsShorterByTheClockDrift() async throws {
+    /// The session must last its full timeout on the servers' clocks, which may run faster by up to `clockDrift`.
+    @Test func leaseIsShortenedByTheClockDrift() async throws {
         var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(60))
         configuration.clockDrift = 0.05
         try await MemoryEnsemble(tickTime: .seconds(5)).with(configuration) { client in
@@ -39,13 +39,13 @@ import Darwin
         case downgrade, proveHeld
     }
 
-    /// The connection is lost for good: there is nothing to wait for any more when the lease is over.
-    /// A body has a second to stop, however busy the machine is.
+    /// The connection stays down, so the call must stop waiting when the lease expires. The body has only one second to
+    /// stop, however busy the machine is.
     @Test(.allowsForLateness(of: .milliseconds(500)), arguments: Call.allCases)
     func noCallOutlivesTheLease(call: Call) async throws {
         let lines = Recorder<String>()
         let ensemble = MemoryEnsemble()
-        try await ensemble.with(Self.patient(lines)) { client in
+        try await ensemble.with(Self.longRequestTimeout(lines)) { client in
             let lock = try client.readWriteLock("/table").writeLock
             try await within(.seconds(30)) {
                 let error = await #expect(throws: LockError.self) {
@@ -65,10 +65,10 @@ import Darwin
             try await ensemble.reconnect(client)
             try await expectNobodyLeft(at: NodePath("/table"), client)
         }
-        #expect(!lines.all.contains { $0.contains(Self.blame) }, "\(lines.all)")
+        #expect(!lines.all.contains { $0.contains(Self.overrunMessage) }, "\(lines.all)")
     }
 
-    @Test func aLeaseIsProvenWhileTheAnswerToItsDowngradeIsLost() async throws {
+    @Test func proveHeldSucceedsWhenTheDowngradeResponseIsLost() async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(5))
         try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(60))) { client in
             for _ in 0..<10 {
@@ -82,7 +82,7 @@ import Darwin
         }
     }
 
-    /// The task that is inside does not heed its cancellation.
+    /// The task that is inside the scope ignores its cancellation.
     @Test func closingEndsTheWaitToJoinAReentrantLock() async throws {
         let client = try await MemoryEnsemble().connect()
         var options = DistributedLock.Options()
@@ -99,7 +99,7 @@ import Darwin
             }
             await isInside.value()
             let waiter = Task.immediate { try await lock.withLock(timeout: .seconds(20)) { _ in } }
-            // Until the one that waits is ahead, too.
+            // Poll until the waiter is also counted as ahead.
             while true {
                 do { try await lock.withLock(timeout: .zero) { _ in } } catch LockError.timedOut(_, let ahead, _) {
                     if ahead == 2 { break }
@@ -114,29 +114,29 @@ import Darwin
         guard case .lost? = outcome.all.first else { return _ = Issue.record("\(outcome.all)") }
     }
 
-    enum Kept: CaseIterable {
+    enum LeaseKind: CaseIterable {
         case lock, turn, severalLocks
     }
 
-    /// The session goes on, and the lost lease stays in a variable until the next one takes its place.
-    @Test(.allowsForLateness(of: .milliseconds(200)), arguments: Kept.allCases)
-    func aLostLeaseThatIsKeptHoldsNobodyUp(kept: Kept) async throws {
+    /// The session survives, and the application retains the lost lease while it acquires the next one.
+    @Test(.allowsForLateness(of: .milliseconds(200)), arguments: LeaseKind.allCases)
+    func retainedLostLeaseDoesNotBlockTheNextAcquire(kind: LeaseKind) async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration
         configuration.sessionTimeout = .seconds(4)
         try await ensemble.with(configuration) { client in
             @Sendable func acquire() async throws -> Lease {
                 var options = DistributedLock.Options()
-                if kept == .turn { options.fairness = .perProcess(maxConsecutive: 10) }
-                return kept == .severalLocks
+                if kind == .turn { options.fairness = .perProcess(maxConsecutive: 10) }
+                return kind == .severalLocks
                     ? try await client.multiLock(["/lock", "/other"]).acquire()
                     : try await client.lock("/lock", options: options).acquire()
             }
             let session = client.sessionID
             let lease = try await acquire()
             let events = lease.events
-            // Of several locks, one is taken away.
-            if kept == .severalLocks {
+            // For a multi-lock, delete one of its znodes.
+            if kind == .severalLocks {
                 try await client.delete(lease.node)
                 for await _ in events {}
             } else {
@@ -151,24 +151,25 @@ import Darwin
         }
     }
 
-    /// It learns of everything at the same moment: that its lease is over, that it is to stop, and that it should have by now.
-    @Test(.runsInOwnProcess) func aBodyThatStopsWithItsProcessIsNotBlamed() async {
+    /// When the process resumes, the lease expiry, the cancellation and the deadline to stop are all due at the same
+    /// moment.
+    @Test(.runsInOwnProcess) func bodyInAPausedProcessIsNotReportedAsIgnoringCancellation() async {
         await #expect(processExitsWith: .success) {
             let lines = Recorder<String>()
-            try await MemoryEnsemble().with(LeaseEndTests.patient(lines)) { client in
+            try await MemoryEnsemble().with(LeaseEndTests.longRequestTimeout(lines)) { client in
                 let lock = try client.lock("/lock")
                 await #expect(throws: LockError.self) {
                     try await lock.withLock { _ in
                         #expect(system("(sleep 4; kill -CONT \(getpid())) >/dev/null 2>&1 &") == 0)
                         raise(SIGSTOP)
-                        // Until it is cancelled.
+                        // Sleep until the body is cancelled.
                         try await Task.sleep(for: .seconds(60))
                     }
                 }
-                // Longer than a body is given to stop.
+                // Wait for longer than a body is given to stop.
                 try await Task.sleep(for: .seconds(2))
             }
-            #expect(!lines.all.contains { $0.contains(LeaseEndTests.blame) }, "\(lines.all)")
+            #expect(!lines.all.contains { $0.contains(LeaseEndTests.overrunMessage) }, "\(lines.all)")
         }
     }
 }

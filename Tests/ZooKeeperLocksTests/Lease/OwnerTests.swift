@@ -4,12 +4,12 @@ import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite struct OwnerTests {
-    @Test func aRecordComesBackAsItWas() {
+    @Test func recordRoundTrips() {
         let owner = Owner(host: "db-1", pid: 4711, label: "nightly \"job\" / ü 🎯 \n", entered: 1_700_000_000_123)
         #expect(Owner(owner.data) == owner)
     }
 
-    @Test func aPayloadComesBackAsItWas() {
+    @Test func payloadRoundTrips() {
         let owner = Owner(host: "a", pid: 1, entered: 1, payload: (0...255).map { UInt8($0) })
         #expect(Owner(owner.data) == owner)
         let largest = Owner(
@@ -18,14 +18,14 @@ import ZooKeeper
         #expect(Owner(largest.data) == largest)
     }
 
-    @Test func theRecordOfThisProcess() {
+    @Test func currentRecordHasAHostAndProcessID() {
         let owner = Owner.current(label: nil)
         #expect(!owner.host.isEmpty)
         #expect(owner.pid > 0)
         #expect(Owner(owner.data) == owner)
     }
 
-    @Test func theRecordThatIsWrittenAtAnAcquireIsTheSame() throws {
+    @Test func cachedRecordMatchesTheFullyEncodedRecord() throws {
         for label in [nil, "nightly", "nightly", "a \"b\" / ü 🎯 \n", "", nil] {
             let written = try #require(Owner(Owner.entering(label: label)))
             var expected = Owner.current(label: label)
@@ -40,15 +40,15 @@ import ZooKeeper
     @Test(arguments: [
         "", "192.168.0.1", "{", "[]", "{\"host\":1}", "null", "\u{0}\u{1}", "{\"host\":\"a\",\"pid\":99999999999}",
     ])
-    func dataOfOthersIsNoRecord(text: String) {
+    func foreignDataIsNotDecodedAsARecord(text: String) {
         #expect(Owner([UInt8](text.utf8)) == nil)
     }
 
-    @Test func hugeDataIsNotEvenRead() {
+    @Test func oversizedDataIsRejectedWithoutDecoding() {
         #expect(Owner([UInt8](repeating: UInt8(ascii: "["), count: 900_000)) == nil)
     }
 
-    @Test func whatOthersHaveWrittenDoesNotSteerATerminal() throws {
+    @Test func descriptionsReplaceControlCharactersFromOtherClients() throws {
         let record = #"{"host":"a\u001b[2J","pid":7,"label":"b\nc","entered":0}"#
         let owner = try #require(Owner(Array(record.utf8)))
         #expect(owner.host == "a\u{1b}[2J")

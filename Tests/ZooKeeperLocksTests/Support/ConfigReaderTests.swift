@@ -9,7 +9,7 @@ import ZooKeeper
         return try .init(config: config.scoped(to: "zookeeper"))
     }
 
-    @Test func theEnvironmentHasTheSettings() throws {
+    @Test func settingsAreReadFromEnvironmentVariables() throws {
         let all = try read([
             "ZOOKEEPER_SERVERS": "zk1:2181,zk2:2181/shop", "ZOOKEEPER_SESSION_TIMEOUT": "15",
             "ZOOKEEPER_REQUEST_TIMEOUT": "2.5", "ZOOKEEPER_CONNECT_TIMEOUT": "3", "ZOOKEEPER_USER": "shop",
@@ -53,7 +53,7 @@ import ZooKeeper
         ["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_USER": "shop"],
         ["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_PASSWORD": "secret"],
     ])
-    func whatIsWrongIsRefused(_ variables: [String: String]) {
+    func invalidSettingsAreRejectedWithoutRevealingThePassword(_ variables: [String: String]) {
         let error = #expect(throws: (any Error).self) { try read(variables) }
         #expect(!"\(error as Any)".contains("secret"))
     }

@@ -12,7 +12,7 @@ import ZooKeeperTestKit
         try metrics.expectTimer("zookeeper.lock.wait", [("outcome", outcome)]).values.count
     }
 
-    @Test func aLockIsCountedAndTimed() async throws {
+    @Test func lockOperationsUpdateCountersGaugesAndTimers() async throws {
         let metrics = TestMetrics()
         try await withMetricsFactory(metrics) {
             let ensemble = MemoryEnsemble()
@@ -26,16 +26,16 @@ import ZooKeeperTestKit
 
             await #expect(throws: LockError.self) { _ = try await lock.acquire(timeout: .milliseconds(1)) }
             #expect(try waits(metrics, "timed_out") == 1)
-            let given = Task { try await lock.acquire() }
+            let waiter = Task { try await lock.acquire() }
             try await untilChildren(of: lock.path, client, count: 2)
             #expect(try metrics.expectMeter("zookeeper.lock.waiting").lastValue == 1)
-            given.cancel()
-            await #expect(throws: LockError.self) { _ = try await given.value }
+            waiter.cancel()
+            await #expect(throws: LockError.self) { _ = try await waiter.value }
             #expect(try waits(metrics, "cancelled") == 1)
 
-            let inLine = Promise<Void>()
-            let next = Task { try await lock.acquire(onPosition: { _ in inLine.resolve(()) }) }
-            _ = await inLine.valueUnlessCancelled()
+            let isQueued = Promise<Void>()
+            let next = Task { try await lock.acquire(onPosition: { _ in isQueued.resolve(()) }) }
+            _ = await isQueued.valueUnlessCancelled()
             await lease.release()
             let second = try await next.value
             #expect(try metrics.expectCounter("zookeeper.lock.handovers").totalValue == 1)
@@ -55,7 +55,7 @@ import ZooKeeperTestKit
         }
     }
 
-    /// A backend that leaves meters to swift-metrics, which reports their totals to recorders.
+    /// A backend that uses the default meters of swift-metrics, which report their totals to recorders.
     private struct BackendWithoutMeters: MetricsFactory {
         let metrics: TestMetrics
 
@@ -103,23 +103,23 @@ import ZooKeeperTestKit
         for lease in leases { await lease.release() }
     }
 
-    @Test func aWaitThatAShutdownEndsIsNoFailure() async throws {
+    @Test func waitEndedByAShutdownIsCountedAsCancelled() async throws {
         let metrics = TestMetrics()
         try await withMetricsFactory(metrics) {
             let client = try await MemoryEnsemble().connect()
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
-            let given = Task { try await lock.acquire() }
+            let waiter = Task { try await lock.acquire() }
             try await untilChildren(of: lock.path, client, count: 2)
             async let end: Void = client.shutDown()
-            await #expect(throws: LockError.self) { _ = try await given.value }
+            await #expect(throws: LockError.self) { _ = try await waiter.value }
             #expect(try waits(metrics, "cancelled") == 1)
             await lease.release()
             await end
         }
     }
 
-    @Test func aTurnWithinTheProcessIsALockToo() async throws {
+    @Test func eachTurnIsCountedAsAnAcquireAndAHold() async throws {
         let metrics = TestMetrics()
         try await withMetricsFactory(metrics) {
             try await MemoryEnsemble().with { client in

@@ -4,8 +4,8 @@ import Glibc
 import Darwin
 #endif
 
-/// Which seeds a random test runs: some that are always the same, as many as `NAME_SEEDS` says from there on, or the one that is
-/// `NAME_SEED`.
+/// The seeds for a randomized test. By default they are 1 through `count`. The environment variable `NAME_SEEDS`
+/// overrides the count, and `NAME_SEED` selects a single seed.
 enum RandomSeeds {
     static func of(_ name: String, count: Int) -> [UInt64] {
         if let seed = number("\(name)_SEED") { return [UInt64(seed)] }

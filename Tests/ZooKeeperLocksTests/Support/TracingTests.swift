@@ -31,7 +31,7 @@ import ZooKeeperTestKit
         #expect(spans.allSatisfy { $0.attributes["zookeeper.lock.outcome"]?.toSpanAttribute() == "timed_out" })
     }
 
-    @Test func theWaitAndTheHoldAreSpansOfTheTaskThatAsks() async throws {
+    @Test func waitAndHoldSpansAreChildrenOfTheCallersSpan() async throws {
         let tracer = InMemoryTracer()
         try await withTracer(tracer) {
             try await MemoryEnsemble().with { client in

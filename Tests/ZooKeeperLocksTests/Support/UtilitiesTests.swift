@@ -3,8 +3,8 @@ import Testing
 @testable import ZooKeeperLocks
 
 struct UtilitiesTests {
-    /// Three elements stand in the value itself, and more in an array; nobody who uses a bag notices.
-    @Test(arguments: 0...7) func aBagHoldsHoweverMany(count: Int) {
+    /// The bag behaves the same whether its elements are stored inline (the first three) or in the overflow array.
+    @Test(arguments: 0...7) func inlineBagStoresAnyNumberOfElements(count: Int) {
         var bag = InlineBag<Int>()
         for number in 0..<count { bag.add(number) }
         #expect(elements(bag) == Array(0..<count))
@@ -12,7 +12,7 @@ struct UtilitiesTests {
         #expect(bag.first { $0 == count } == nil)
     }
 
-    @Test func aPlaceThatBecomesFreeIsUsedAgain() {
+    @Test func inlineBagAcceptsNewElementsAfterRemovals() {
         var bag = InlineBag<Int>()
         for number in 0..<6 { bag.add(number) }
         bag.removeAll { $0.isMultiple(of: 2) }
@@ -26,7 +26,7 @@ struct UtilitiesTests {
         #expect(elements(bag).isEmpty)
     }
 
-    @Test func aBoxedValueIsAnOptionalOfOneWord() {
+    @Test func boxedValueBehavesAsAnOptionalAndOccupiesOneWord() {
         struct Holder {
             @Boxed var text: (String, String, String)? = nil
         }

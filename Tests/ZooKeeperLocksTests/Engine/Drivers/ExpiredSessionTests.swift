@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// `MemoryEnsemble.expireSession(of:)` returns only when the client knows of the expiry.
+/// `MemoryEnsemble.expireSession(of:)` returns only after the client has processed the expiry.
 @Suite(.light) struct ExpiredSessionTests {
     @Test(arguments: HoldingRecipe.allCases.filter { $0 != .election })
     func bodyIsCancelledWhenExpireSessionReturns(_ recipe: HoldingRecipe) async throws {
@@ -22,7 +22,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func disconnectedClientKnowsWhenReconnectReturns() async throws {
+    @Test func disconnectedClientSeesTheExpiryWhenReconnectReturns() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with(.quiet("memory:2181")) { client in
             await #expect(throws: LockError.self) {

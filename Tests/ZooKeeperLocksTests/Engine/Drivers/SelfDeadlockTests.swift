@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A body that requests what it holds itself gets an error instead of waiting indefinitely.
+/// A body that requests a lock that it already holds gets an error instead of waiting indefinitely.
 @Suite(.light) struct SelfDeadlockTests {
     /// The read-write lock rejects every nested request, including those with a timeout or from unstructured tasks.
     private static let waitingRecipes = HoldingRecipe.allCases.filter { $0 != .writeLock }
@@ -72,7 +72,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func unstructuredTaskThatWaitsLongForItsStarterLogsAWarning() async throws {
+    @Test func unstructuredTaskThatWaitsLongForItsParentBodyLogsAWarning() async throws {
         let lines = Recorder<String>()
         try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
             let lock = try client.lock("/lock")

@@ -10,7 +10,7 @@ import ServiceLifecycle
 import ServiceLifecycleTestKit
 #endif
 
-/// A graceful shutdown lets a holder acquire the further locks that it needs to finish.
+/// A graceful shutdown lets a holder acquire any additional locks that it needs in order to finish.
 @Suite(.light) struct HolderDuringShutdownTests {
     /// A shutdown ends every campaign, since it would cancel the leader anyway.
     private static let recipes = HoldingRecipe.allCases.filter { $0 != .election }
@@ -79,7 +79,7 @@ import ServiceLifecycleTestKit
     /// Each holder of such a chain would start the next one, and the shutdown would never end. The read-write lock
     /// rejects such a request in any case.
     @Test(arguments: recipes.filter { $0 != .writeLock })
-    func unstructuredTaskThatRequestsItsStartersLockIsNotExempt(_ recipe: HoldingRecipe) async throws {
+    func unstructuredTaskThatRequestsItsParentBodysLockIsNotExempt(_ recipe: HoldingRecipe) async throws {
         let client = try await MemoryEnsemble().connect()
         try await recipe.run(on: client) { _ in
             await client.shutDown()

@@ -11,7 +11,7 @@ import ZooKeeperTestKit
 
 /// Locks in services that shut down gracefully.
 @Suite(.light) struct ServiceTests {
-    @Test func aClientEndsWithItsGroupAndTheNextHolderBegins() async throws {
+    @Test func clientClosesWithItsServiceGroupAndTheNextWaiterAcquires() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
@@ -29,8 +29,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The client lives longer than the services that use it, so the tasks of those have to hear of it by themselves.
-    @Test func whoWaitsInAServiceGivesUpAndTheHolderFinishes() async throws {
+    /// The client outlives the services that use it, so their tasks must observe the service shutdown themselves.
+    @Test func serviceShutdownFailsWaitersButLetsHoldersFinish() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock")
             var shared = DistributedLock.Options()
@@ -38,24 +38,24 @@ import ZooKeeperTestKit
             let turns = try client.lock("/turns", options: shared)
             let (held, turn) = (try await lock.acquire(), try await turns.acquire())
             try await testGracefulShutdown { trigger in
-                let inLine = Promise<Void>()
+                let isQueued = Promise<Void>()
                 let waits: [@Sendable () async throws -> Void] = [
                     { try await lock.withLock { _ in } },
                     { _ = try await client.multiLock(["/lock", "/other"]).acquire(timeout: .seconds(600)) },
-                    { _ = try await turns.acquire(onPosition: { _ in inLine.resolve(()) }) },
+                    { _ = try await turns.acquire(onPosition: { _ in isQueued.resolve(()) }) },
                     { _ = try await client.runOnce("/once").value { _ in [1] } },
                 ]
                 let computing = try await client.lock("/once/lock").acquire()
                 let waiting = waits.map { wait in Task { try await wait() } }
                 try await untilChildren(of: lock.path, client, count: 3)
                 try await untilChildren(of: NodePath("/once/lock"), client, count: 2)
-                _ = await inLine.valueUnlessCancelled()
+                _ = await isQueued.valueUnlessCancelled()
                 trigger.triggerGracefulShutdown()
                 for task in waiting {
                     let error = await #expect(throws: (any Error).self) { try await task.value }
                     #expect("\(error as Any)".contains("shutting down"))
                 }
-                // Who is asked to end may still take what is free, and does not wait for what is not.
+                // During the shutdown, a task can still acquire a free lock, but does not wait for a busy one.
                 try await client.lock("/free").withLock { _ in }
                 let error = await #expect(throws: LockError.self) { _ = try await lock.acquire() }
                 #expect("\(error as Any)".contains("shutting down"))
@@ -81,7 +81,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theElectedServiceEndsByItselfAndTheNextOneLeads() async throws {
+    @Test func electedServiceShutsDownGracefullyAndTheNextCandidateLeads() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
@@ -106,12 +106,12 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aCandidateThatDoesNotLeadEndsWithItsGroup() async throws {
+    @Test func waitingCandidateExitsWhenItsServiceGroupShutsDown() async throws {
         try await MemoryEnsemble().with { client in
             let leader = try await client.election("/leader").campaign()
             try await testGracefulShutdown { trigger in
                 let elected = try client.election("/leader").service {
-                    Issue.record("somebody else leads")
+                    Issue.record("the service started although another candidate is the leader")
                     return client
                 }
                 async let running: Void = elected.run()

@@ -6,10 +6,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// A client that shuts down: who waits gives up, who holds finishes, and the next one elsewhere begins at once.
+/// When a client shuts down, its waiters fail, its holders finish, and the next waiter on another client acquires the
+/// lock immediately.
 @Suite(.light) struct ShutdownTests {
-    /// Waits behind `held` in the client that shuts down.
-    private func expectToGiveUp(_ wait: @Sendable () async throws -> Void) async {
+    /// Expects `wait` to fail because its client is shutting down.
+    private func expectClosedError(_ wait: @Sendable () async throws -> Void) async {
         let error = await #expect(throws: LockError.self) { try await wait() }
         if case .session(let cause) = error { #expect(cause.code == .closed) } else { Issue.record("\(error as Any)") }
     }
@@ -20,16 +21,16 @@ import ZooKeeperTestKit
         return shutdown
     }
 
-    @Test func waitersGiveUpAndTheHolderFinishes() async throws {
+    @Test func shutdownFailsWaitersAndLetsTheHolderFinish() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
-            let (begun, goOn) = (Promise<Void>(), Promise<Void>())
+            let (begun, mayContinue) = (Promise<Void>(), Promise<Void>())
             let lock = try client.lock("/lock")
             let holder = Task {
                 try await lock.withLock { lease in
                     begun.resolve(())
-                    await goOn.value()
+                    await mayContinue.value()
                     try await lease.proveHeld()
                     try await client.create(NodePath("/done"))
                 }
@@ -40,10 +41,10 @@ import ZooKeeperTestKit
             let next = Task { try await other.lock("/lock").acquire() }
             try await untilChildren(of: lock.path, other, count: 5)
             let shutdown = await beginShutdown(of: client)
-            for task in waiting { await expectToGiveUp { try await task.value } }
-            await expectToGiveUp { _ = try await client.lock("/free").acquire() }
+            for task in waiting { await expectClosedError { try await task.value } }
+            await expectClosedError { _ = try await client.lock("/free").acquire() }
             #expect(client.state == .connected)
-            goOn.resolve(())
+            mayContinue.resolve(())
             try await holder.value
             await shutdown.value
             #expect(client.state == .closed)
@@ -52,7 +53,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func everyRecipeGivesUp() async throws {
+    @Test func shutdownFailsTheWaitersOfEveryRecipe() async throws {
         try await MemoryEnsemble().with { client in
             let held = try await client.lock("/lock").acquire()
             let permit = try await client.semaphore("/permits", permits: 1).acquire()
@@ -71,11 +72,11 @@ import ZooKeeperTestKit
             try await untilChildren(of: NodePath("/lock"), client, count: 4)
             try await untilChildren(of: NodePath("/permits"), client, count: 2)
             let shutdown = await beginShutdown(of: client)
-            for task in waiting { await expectToGiveUp { try await task.value } }
-            await expectToGiveUp { _ = try await client.batchClaim("/rows").claim(["1"], upTo: 1) }
-            // The turn that is under way goes on, and nobody follows it.
-            await expectToGiveUp { _ = try await within(.seconds(20)) { try await shared.acquire() } }
-            await expectToGiveUp { _ = try await shared.tryAcquire() }
+            for task in waiting { await expectClosedError { try await task.value } }
+            await expectClosedError { _ = try await client.batchClaim("/rows").claim(["1"], upTo: 1) }
+            // The current turn continues, but no further turn starts.
+            await expectClosedError { _ = try await within(.seconds(20)) { try await shared.acquire() } }
+            await expectClosedError { _ = try await shared.tryAcquire() }
             try held.checkHeld()
             try turn.checkHeld()
             await turn.release()
@@ -87,23 +88,23 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whoever entered might be granted the lock before it gives up.
-    @Test func whoeverComesTooLateEntersNoQueue() async throws {
+    /// A contender that entered the queue could be granted the lock before it notices the shutdown.
+    @Test func acquireAfterShutdownBeginsCreatesNoZnode() async throws {
         try await MemoryEnsemble().with { client in
             let held = try await client.lock("/lock").acquire()
             let queue = try await client.exists(NodePath("/lock"))
             let shutdown = await beginShutdown(of: client)
-            await expectToGiveUp { _ = try await client.lock("/lock").acquire() }
-            await expectToGiveUp { _ = try await client.semaphore("/lock", permits: 2).acquire() }
-            await expectToGiveUp { _ = try await client.multiLock(["/lock", "/other"]).acquire() }
+            await expectClosedError { _ = try await client.lock("/lock").acquire() }
+            await expectClosedError { _ = try await client.semaphore("/lock", permits: 2).acquire() }
+            await expectClosedError { _ = try await client.multiLock(["/lock", "/other"]).acquire() }
             #expect(try await client.exists(NodePath("/lock")) == queue)
             await held.release()
             await shutdown.value
         }
     }
 
-    /// Its request is under way when the shutdown begins.
-    @Test func aBatchThatIsClaimedMeanwhileIsGivenBack() async throws {
+    /// The claim's request is in flight when the shutdown begins.
+    @Test func batchClaimedDuringShutdownIsReleased() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
@@ -113,13 +114,13 @@ import ZooKeeperTestKit
             let claim = Task {
                 await (try await client.batchClaim("/rows").claim(["1"], upTo: 1, timeout: .seconds(20))).release()
             }
-            func isUnderWay() -> Bool {
+            func isInFlight() -> Bool {
                 session.core.withLock { $0.parked.contains { if case .commit = $0.request { true } else { false } } }
             }
-            while !isUnderWay(), !Task.isCancelled { await Task.yield() }
+            while !isInFlight(), !Task.isCancelled { await Task.yield() }
             let shutdown = await beginShutdown(of: client)
             try await ensemble.reconnect(client)
-            await expectToGiveUp { try await claim.value }
+            await expectClosedError { try await claim.value }
             let next = try await other.batchClaim("/rows").claim(["1"], upTo: 1)
             #expect(next.items.map(\.attempt) == [1])
             await next.release()
@@ -128,11 +129,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aBatchIsFinished() async throws {
+    @Test func shutdownWaitsForAHeldBatch() async throws {
         try await MemoryEnsemble().with { client in
             let batch = try await client.batchClaim("/rows").claim(["1", "2"], upTo: 2)
             let shutdown = await beginShutdown(of: client)
-            await expectToGiveUp { _ = try await client.lock("/lock").acquire() }
+            await expectClosedError { _ = try await client.lock("/lock").acquire() }
             try batch.checkHeld("1")
             await batch.release("1")
             try batch.checkHeld("2")
@@ -141,8 +142,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// More items than are released at a time. What is not released cleanly counts as another attempt.
-    @Test func aLargeBatchIsReleasedToTheLastItem() async throws {
+    /// The batch has more items than are released in one step. An item that is not released cleanly counts as another
+    /// attempt.
+    @Test func shutdownWaitsUntilALargeBatchIsFullyReleased() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
@@ -157,7 +159,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(500))) func aCleanUpMayTakeLong() async throws {
+    @Test(.allowsForLateness(of: .milliseconds(500))) func shutdownWaitsForALongRunningCleanup() async throws {
         let client = try await MemoryEnsemble().connect()
         let session = try #require(client.keeper.currentSession)
         let (cleaner, _) = session.observe(delaysShutdown: true) { _ in }
@@ -175,7 +177,7 @@ import ZooKeeperTestKit
         #expect(client.state == .closed)
     }
 
-    @Test func leadersResign() async throws {
+    @Test func shutdownMakesLeadersResign() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
@@ -187,7 +189,11 @@ import ZooKeeperTestKit
                 }
             }
             await leads.value()
-            let candidate = Task { try await client.election("/election").run { _ in Issue.record("leads") } }
+            let candidate = Task {
+                try await client.election("/election").run { _ in
+                    Issue.record("the candidate became leader during the shutdown")
+                }
+            }
             let next = Task { try await other.election("/election").campaign() }
             try await untilChildren(of: NodePath("/election"), other, count: 3)
             await client.shutDown()
@@ -197,7 +203,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whatCannotBeReleasedIsNotWaitedFor() async throws {
+    @Test func shutdownDoesNotWaitForAReleaseWhileDisconnected() async throws {
         let ensemble = MemoryEnsemble()
         let client = try await ensemble.connect()
         let lease = try await client.lock("/lock").acquire()
@@ -207,7 +213,7 @@ import ZooKeeperTestKit
         await release.value
     }
 
-    @Test func whoeverElseShutsDownWaitsForTheHolders() async throws {
+    @Test func concurrentShutdownsAllWaitForTheHolders() async throws {
         let client = try await MemoryEnsemble().connect()
         let lease = try await client.lock("/lock").acquire()
         let (first, second) = (await beginShutdown(of: client), await beginShutdown(of: client))
@@ -226,7 +232,7 @@ import ZooKeeperTestKit
         let client = try await MemoryEnsemble().connect()
         let lease = try await client.lock("/lock").acquire()
         let shutdown = await beginShutdown(of: client)
-        await expectToGiveUp { _ = try await client.lock("/lock").acquire() }
+        await expectClosedError { _ = try await client.lock("/lock").acquire() }
         #expect(lease.isHeld)
         shutdown.cancel()
         #expect(await first(of: lease.events) { _ in true } == .lost(.clientClosed))

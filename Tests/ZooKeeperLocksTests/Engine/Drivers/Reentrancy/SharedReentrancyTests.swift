@@ -5,7 +5,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Reentrant locks that several may hold: readers and writers, and permits.
+/// Reentrancy of the recipes that allow several holders: read-write locks and semaphores.
 @Suite(.light) struct SharedReentrancyTests {
     private static let options: DistributedLock.Options = {
         var options = DistributedLock.Options()
@@ -13,13 +13,13 @@ import ZooKeeperTestKit
         return options
     }()
 
-    /// A call that waits for itself waits for ever.
+    /// Runs `body` with a time limit, because a call that waits for itself would hang the test.
     private func withClient(_ body: @escaping @Sendable (ZooKeeperClient) async throws -> Void) async throws {
         try await within(.seconds(20)) { try await MemoryEnsemble().with { try await body($0) } }
     }
 
-    /// Readers of other processes are in by then.
-    @Test func aWriterThatWaitsIsRefusedAfterADowngrade() async throws {
+    /// After the downgrade, readers in other processes may hold the lock too.
+    @Test func waitingNestedWriterThrowsAfterADowngrade() async throws {
         try await withClient { client in
             let table = try client.readWriteLock("/table", options: Self.options)
             let (reads, ends) = (Promise<Void>(), Promise<Void>())
@@ -29,7 +29,9 @@ import ZooKeeperTestKit
                     await ends.value()
                 }
                 await reads.value()
-                let repair = Task { try await table.writeLock.withLock { _ in Issue.record("writes beside readers") } }
+                let repair = Task {
+                    try await table.writeLock.withLock { _ in Issue.record("a writer ran concurrently with readers") }
+                }
                 try await Task.sleep(for: .milliseconds(50))
                 try await lease.downgrade()
                 ends.resolve(())
@@ -43,8 +45,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// The lock is released by hand while one sibling is inside and another one waits to join.
-    @Test func whoeverIsStillToJoinAfterTheReleaseQueues() async throws {
+    /// The lock is released explicitly while one sibling task is inside the scope and another is waiting to join it.
+    @Test func nestedCallWaitingToJoinEntersTheQueueAfterARelease() async throws {
         try await withClient { client in
             let lock = try client.lock("/lock", options: Self.options)
             let (isInside, ends) = (Promise<Void>(), Promise<Void>())
@@ -55,7 +57,7 @@ import ZooKeeperTestKit
                 }
                 await isInside.value()
                 async let late = lock.withLock { $0.fencingToken }
-                try await until(2, wait: lock)
+                try await untilNestedCalls(2, on: lock)
                 await outer.release()
                 ends.resolve(())
                 try await inside
@@ -65,11 +67,13 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Waits until so many are inside or wait to join, in the body that calls this.
-    private func until(_ count: Int, wait lock: DistributedLock) async throws {
+    /// Waits until `count` nested calls are inside the calling body's scope or waiting to join it.
+    private func untilNestedCalls(_ count: Int, on lock: DistributedLock) async throws {
         while true {
             do {
-                try await lock.withLock(timeout: .zero) { _ in _ = Issue.record("nobody is inside") }
+                try await lock.withLock(timeout: .zero) { _ in
+                    _ = Issue.record("expected a nested call to hold the lock")
+                }
                 return
             } catch LockError.timedOut(_, count, _) {
                 return
@@ -81,7 +85,7 @@ import ZooKeeperTestKit
 
     // MARK: Permits
 
-    @Test func permitsAreSharedByTheChainOfCalls() async throws {
+    @Test func nestedCallsShareTheOuterPermits() async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 3, options: Self.options)
             try await exports.withPermits(3) { outer in
@@ -98,8 +102,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Two that want one permit are in together where there are two, and one that wants both is alone.
-    @Test func siblingsShareWhatThereIs() async throws {
+    /// In a scope with two permits, two tasks that need one each run concurrently, and a task that needs both runs
+    /// alone.
+    @Test func siblingTasksShareThePermitsOfTheirScope() async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 2, options: Self.options)
             let (entered, asked, left) = (Recorder<Int>(), Recorder<Int>(), Recorder<Int>())
@@ -114,7 +119,8 @@ import ZooKeeperTestKit
                             }
                         }
                     }
-                    // Whoever wants both would keep the second one out if it asked between the two.
+                    // Wait for both siblings first. A request for both permits that arrived between them would block
+                    // the second.
                     while entered.all.count < 2 { try await Task.sleep(for: .milliseconds(1)) }
                     group.addTask {
                         asked.append(3)
@@ -127,12 +133,12 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whoever stands between waits for what the task has already.
-    @Test func whoWouldWaitForThoseWhoWaitForItIsRefused() async throws {
+    /// A waiter that is queued ahead of the nested request needs the permit that the task already holds.
+    @Test func nestedRequestBehindAWaiterThatNeedsTheOuterPermitThrows() async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 3, options: Self.options)
             try await exports.withPermits { _ in
-                // One who can have its permits beside this task is no obstacle.
+                // A contender whose permits can be granted alongside this task's does not cause a deadlock.
                 let small = try await client.semaphore("/exports", permits: 3).acquire()
                 let large = Task { try await client.semaphore("/exports", permits: 3).acquire(permits: 3) }
                 try await untilChildren(of: exports.path, client, count: 3)
@@ -141,8 +147,8 @@ import ZooKeeperTestKit
                     Issue.record("\(error as Any)")
                     return
                 }
-                #expect(detail.contains("2 more permits by a task that has 1 of 3"), "\(detail)")
-                // With a timeout there is an end to it, and the other one may give up first.
+                #expect(detail.contains("holds 1 of 3 permits requested 2 more"), "\(detail)")
+                // With a timeout the wait is allowed, because it is bounded and the other waiter may leave first.
                 let waiter = Task { try await exports.withPermits(2, timeout: .seconds(20)) { _ in } }
                 try await untilChildren(of: exports.path, client, count: 4)
                 large.cancel()
@@ -154,25 +160,25 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func moreThanThereAreBesideTheOwnIsRefused() async throws {
+    @Test func nestedRequestForMoreThanTheRemainingPermitsThrows() async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 3, options: Self.options)
             try await exports.withPermits { outer in
-                // There are two more.
+                // Two more permits are free.
                 try await exports.withPermits(2) { #expect($0.fencingToken > outer.fencingToken) }
                 let error = await #expect(throws: LockError.self) { try await exports.withPermits(3) { _ in } }
                 guard case .wouldDeadlock(exports.path, let detail) = error else {
                     Issue.record("\(error as Any)")
                     return
                 }
-                #expect(detail.contains("3 of 3 permits by a task that has 1"), "\(detail)")
+                #expect(detail.contains("holds 1 of 3 permits requested 3 more"), "\(detail)")
             }
         }
     }
 
-    /// All that the chain of calls holds counts, and not only what the innermost one asked for.
+    /// The check counts the permits of all enclosing calls, not only those of the innermost one.
     @Test(arguments: [[5, 1, 3], [3, 4, 1, 1], [2, 3, 4], [2, 3, 1, 3]])
-    func nobodyWaitsForWhatItsCallersHold(permits: [Int]) async throws {
+    func deadlockCheckCountsThePermitsOfAllEnclosingCalls(permits: [Int]) async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 7, options: Self.options)
             @Sendable func nest(_ rest: ArraySlice<Int>) async throws {
@@ -185,13 +191,13 @@ import ZooKeeperTestKit
                 Issue.record("\(error as Any)")
                 return
             }
-            #expect(detail.contains("by a task that has 5"), "\(detail)")
+            #expect(detail.contains("a task that holds 5"), "\(detail)")
             try await expectNobodyLeft(at: exports.path, client)
         }
     }
 
-    /// A body that has ended still holds while a task that it has started runs on.
-    @Test func nobodyWaitsForABodyThatWaitsForIt() async throws {
+    /// A body that has returned still holds its permits while a task that it started is inside its scope.
+    @Test func deadlockCheckCountsThePermitsOfAReturnedBody() async throws {
         try await withClient { client in
             let exports = try client.semaphore("/exports", permits: 7, options: Self.options)
             let error = Promise<(any Error)?>()
@@ -200,13 +206,13 @@ import ZooKeeperTestKit
                 Task {
                     try await exports.withPermits(1) { _ in
                         begun.resolve(())
-                        // Usually the body has ended by then. If not, the answer is the same.
+                        // The body has usually returned by the end of this sleep. The result is the same if it has not.
                         try await Task.sleep(for: .milliseconds(50))
                         do {
                             try await exports.withPermits(3) { _ in }
                             error.resolve(nil)
-                        } catch let refusal {
-                            error.resolve(refusal)
+                        } catch let thrown {
+                            error.resolve(thrown)
                         }
                     }
                 }
@@ -219,8 +225,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// While programs of the former version may come, there are no more permits than those know.
-    @Test func moreThanThereAreDuringAnUpdateIsRefused() async throws {
+    /// While clients of the old version may still be running, the smaller of the two permit counts applies.
+    @Test func deadlockCheckUsesTheSmallerPermitCountDuringAnUpdate() async throws {
         try await withClient { client in
             for (permits, former) in [(7, 3), (3, 7)] {
                 let path = "/exports-\(former)"
@@ -239,14 +245,14 @@ import ZooKeeperTestKit
 
     // MARK: Readers and writers
 
-    @Test func readersAndWritersJoinWhatCoversThem() async throws {
+    @Test func nestedReadersAndWritersJoinALeaseThatCoversTheirClaim() async throws {
         try await withClient { client in
             let table = try client.readWriteLock("/table", options: Self.options)
             try await table.writeLock.withLock { writer in
                 try await table.writeLock.withLock { #expect($0.fencingToken == writer.fencingToken) }
                 try await table.readLock.withLock { reader in
                     #expect(reader.fencingToken == writer.fencingToken)
-                    // Others may be reading beside it.
+                    // A nested reader cannot become a writer, because other readers may be running alongside it.
                     await #expect(throws: LockError.self) { try await table.writeLock.withLock { _ in } }
                     let error = await #expect(throws: LockError.self) { try await reader.downgrade() }
                     #expect(error?.session?.code == .invalidArgument)
@@ -259,8 +265,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// With the outer lease alone nobody can be in the way: not even a writer that waits in between.
-    @Test func aReaderInsideAReaderPassesAWriterThatWaits() async throws {
+    /// The nested reader joins the outer lease, so it is not blocked even by a writer that has queued in between.
+    @Test func nestedReaderBypassesAWaitingWriter() async throws {
         try await withClient { client in
             let table = try client.readWriteLock("/table", options: Self.options)
             try await table.readLock.withLock { outer in
@@ -273,8 +279,8 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Without the option a reader inside a reader is another one.
-    @Test func withoutTheOptionNobodyJoins() async throws {
+    /// Without `isReentrant`, a nested reader is a separate contender.
+    @Test func nestedReaderDoesNotJoinWithoutReentrancy() async throws {
         try await withClient { client in
             let table = try client.readWriteLock("/table")
             try await table.readLock.withLock { outer in

@@ -4,9 +4,9 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// A znode that is kept for a while after the last turn.
+/// Lingering: the process keeps its znode for a while after the last turn.
 extension MemoryTurnTests {
-    @Test func aLingeringZnodeIsTakenAgainAndGivenBackWhenSomebodyComes() async throws {
+    @Test func lingeringZnodeIsReusedUntilAnotherClientRequestsTheLock() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lock = try client.lock("/lock", options: options(1000, linger: .seconds(60)))
@@ -27,7 +27,7 @@ extension MemoryTurnTests {
         }
     }
 
-    @Test func aLingeringZnodeGoesWhenItsTimeIsOver() async throws {
+    @Test func lingeringZnodeIsDeletedAfterTheLingerTime() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(1000, linger: .seconds(2)))
             let start = ContinuousClock.now

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Turns within a process, over an ensemble in memory: all that production runs, but for the C client.
+/// Turns within a process, on an in-memory ensemble. These tests run all production code except for the C client.
 @Suite(.light) struct MemoryTurnTests {
     func options(
         _ maxConsecutive: Int, linger: Duration = .zero, reentrant: Bool = false, maximumHold: Duration? = nil
@@ -18,7 +18,7 @@ import ZooKeeperTestKit
         return options
     }
 
-    @Test func tasksOfOneProcessTakeTurnsWithOneZnodeInTheirOrder() async throws {
+    @Test func tasksOfOneProcessTakeTurnsOnOneZnodeInFIFOOrder() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(1000))
             let first = try await lock.acquire()
@@ -28,7 +28,7 @@ import ZooKeeperTestKit
             let waiting = Counter()
             await withTaskGroup { group in
                 for number in 0..<20 {
-                    // Each is in line before the next comes.
+                    // Each task is queued before the next one starts.
                     group.addTask {
                         let lease = try? await client.lock("/lock", options: options(1000)).acquire(onPosition: {
                             #expect($0.ahead == number + 1)
@@ -57,7 +57,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whoeverJoinsTheLineBehindAnotherProcessLearnsItsPosition() async throws {
+    @Test func taskWaitingBehindAnotherProcessReceivesItsPosition() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let other = try await ensemble.connect()
@@ -74,7 +74,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aFreeLockIsFoundFreeHoweverManyTurnsThereWere() async throws {
+    @Test func tryAcquireSucceedsOnAFreeLockAfterAnyNumberOfTurns() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(1, linger: .seconds(60)))
             for _ in 0..<10 {
@@ -84,8 +84,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Whether the lock is free is not known.
-    @Test func whoTriesWithoutServersIsToldSo() async throws {
+    /// Without a server, `tryAcquire` cannot determine whether the lock is free, so it throws instead of returning
+    /// `nil`.
+    @Test func tryAcquireWhileDisconnectedThrowsRequestTimedOut() async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(5))
         var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(90))
         configuration.requestTimeout = .seconds(2)
@@ -93,13 +94,13 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock", options: options(10))
             let session = try #require(client.keeper.currentSession)
             try await ensemble.disconnect(client)
-            let isOver = Promise<Void>()
+            let hasFinished = Promise<Void>()
             let attempt = Task {
-                defer { isOver.resolve(()) }
+                defer { hasFinished.resolve(()) }
                 return try await lock.tryAcquire()
             }
-            // Until it is the first in line.
-            while isOver.current == nil, !Task.isCancelled,
+            // Wait until the attempt is first in the local queue.
+            while hasFinished.current == nil, !Task.isCancelled,
                 !session.core.withLock({ $0.parked.contains { $0.request.operation == "create" } })
             {
                 await Task.yield()
@@ -112,7 +113,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func anotherProcessGetsItsTurnWithinTheBound() async throws {
+    @Test func anotherProcessGetsTheLockWithinMaxConsecutiveTurns() async throws {
         let ensemble = MemoryEnsemble()
         let grants = Recorder<(process: Int, token: FencingToken)>()
         let inside = Counter()
@@ -143,14 +144,14 @@ import ZooKeeperTestKit
         let all = grants.all
         #expect(all.count == 3 * 8 * 30)
         #expect(zip(all, all.dropFirst()).allSatisfy { $0.token < $1.token })
-        // A process that is through leaves the others to themselves.
+        // Count only the grants before the first process finishes, while all three are still contending.
         let last = (0..<3).map { process in all.lastIndex { $0.process == process } ?? 0 }.min() ?? 0
         let turns = Dictionary(grouping: all[..<last], by: \.token.rawValue).mapValues(\.count)
         #expect(turns.count > 60)
         #expect(turns.values.allSatisfy { $0 <= 7 }, "\(turns.values.sorted())")
     }
 
-    @Test func withoutAnybodyElseTheProcessGoesOnBeyondTheBound() async throws {
+    @Test func uncontendedProcessMayExceedMaxConsecutive() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(1, linger: .seconds(10)))
             let tokens = Recorder<FencingToken>()
@@ -159,7 +160,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func thoseWhoGiveUpLeaveNothing() async throws {
+    @Test func timedOutAndCancelledWaitersLeaveNoZnode() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let lease = try await other.lock("/lock").acquire()
@@ -186,7 +187,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aWaiterOfTheProcessThatTimesOutLearnsWhoHolds() async throws {
+    @Test func localWaiterTimeoutReportsTheHolder() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(10))
             let lease = try await lock.acquire()
@@ -203,7 +204,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func whenTheSessionExpiresTheHolderLosesAndThoseInLineGoOnInTheirOrder() async throws {
+    @Test func sessionExpiryEndsTheTurnAndPreservesWaiterOrder() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lock = try client.lock("/lock", options: options(1000))
@@ -234,7 +235,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func breakingTakesTheZnodeAndRevokingAsksTheOneWhoHolds() async throws {
+    @Test func revokeNotifiesTheCurrentTurnAndBreakDeletesTheZnode() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lock = try client.lock("/lock", options: options(1000, linger: .seconds(60)))
@@ -251,7 +252,8 @@ import ZooKeeperTestKit
                 }
                 #expect(first.revocation?.reason == "please")
                 await first.release()
-                // Whoever asked is not put off by those who come after it here.
+                // Further local turns do not delay the client that requested the revocation: the next task gets a new
+                // znode.
                 let next = try await second.value
                 #expect(next.fencingToken.rawValue > first.fencingToken.rawValue)
                 #expect(next.revocation == nil)
@@ -265,18 +267,19 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aTurnThatIsHeldForTooLongIsLostAndTheNextBegins() async throws {
+    @Test func turnThatExceedsMaximumHoldIsLostAndTheNextTurnStarts() async throws {
         try await MemoryEnsemble().with { client in
-            // Longer than a busy machine may keep this task from asking for events: what is announced by then is not told again.
+            // The limit must exceed any delay before this task subscribes on a busy machine, because earlier events are
+            // not replayed.
             let lock = try client.lock("/lock", options: options(1000, maximumHold: .seconds(8)))
             let lease = try await lock.acquire()
             var events = lease.events.makeAsyncIterator()
             let waiter = Task { try await lock.acquire() }
             let ahead = await events.next()
-            if case .holdEnds = ahead {} else { Issue.record("not told ahead, but \(ahead as Any)") }
+            if case .holdEnds = ahead {} else { Issue.record("expected a holdEnds warning, got \(ahead as Any)") }
             #expect(await events.next() == .lost(.heldTooLong))
             #expect(await events.next() == nil)
-            // It does not stop.
+            // The holder does not release the lease.
             let next = try await waiter.value
             #expect(next.fencingToken.rawValue == lease.fencingToken.rawValue && next.fencingToken > lease.fencingToken)
             #expect(throws: LockError.lost(lock.path, .heldTooLong, token: lease.fencingToken)) {
@@ -304,7 +307,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aGuardedTransactionFailsWhenTheZnodeIsGone() async throws {
+    @Test func guardedTransactionFailsAfterTheZnodeIsDeleted() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(10))
             let lease = try await lock.acquire()
@@ -318,7 +321,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closingTheClientEndsAllWhoWait() async throws {
+    @Test func closingTheClientFailsAllWaitingTasks() async throws {
         let client = try await MemoryEnsemble().connect()
         let lock = try client.lock("/lock", options: options(10, linger: .seconds(60)))
         let lease = try await lock.acquire()
@@ -332,12 +335,12 @@ import ZooKeeperTestKit
         #expect(throws: LockError.lost(lock.path, .clientClosed, token: lease.fencingToken)) { try lease.checkHeld() }
     }
 
-    @Test func badOptionsAreRefused() async throws {
+    @Test func invalidTurnOptionsAreRejected() async throws {
         try await MemoryEnsemble().with { client in
             for options in [options(0), options(-1), options(1, linger: .nanoseconds(-1))] {
                 #expect(throws: ZooKeeperError.self) { try client.lock("/lock", options: options) }
             }
-            // Nobody takes turns as a reader, or with a permit.
+            // Read-write locks and semaphores do not support turns.
             #expect(throws: ZooKeeperError.self) { try client.readWriteLock("/rw", options: options(1)) }
             #expect(throws: ZooKeeperError.self) { try client.semaphore("/permits", permits: 2, options: options(1)) }
             #expect(throws: Never.self) {
@@ -351,7 +354,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aDroppedLeaseGivesItsTurnOn() async throws {
+    @Test func droppedLeaseEndsItsTurn() async throws {
         try await MemoryEnsemble().with { client in
             let lock = try client.lock("/lock", options: options(10))
             do { _ = try await lock.acquire() }
@@ -360,7 +363,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func theRecordSaysThatTasksTakeTurns() async throws {
+    @Test func ownerRecordShowsThatTasksTakeTurns() async throws {
         try await MemoryEnsemble().with { client in
             var options = options(10)
             options.label = "turns"

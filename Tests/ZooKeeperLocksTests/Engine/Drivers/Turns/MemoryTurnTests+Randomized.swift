@@ -7,13 +7,14 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 extension MemoryTurnTests {
-    /// Two processes whose tasks come and go at random, with sessions that end and answers that are lost.
-    @Test(arguments: [false, true]) func whateverHappensNobodyIsStuckAndNothingIsLeft(withFaults: Bool) async throws {
+    /// Tasks in two processes acquire, time out and cancel at random, optionally with expired sessions and lost
+    /// responses.
+    @Test(arguments: [false, true]) func randomWorkloadCompletesAndLeavesNoZnodes(withFaults: Bool) async throws {
         let ensemble = MemoryEnsemble()
         let (inside, tokens) = (Counter(), Recorder<FencingToken>())
         try await ensemble.with { first in
             try await ensemble.with { second in
-                let disturber = Task {
+                let faultInjector = Task {
                     while withFaults, !Task.isCancelled {
                         try? await Task.sleep(for: .milliseconds(15))
                         let client = Bool.random() ? first : second
@@ -32,21 +33,23 @@ extension MemoryTurnTests {
                         let options = options(3, linger: linger)
                         group.addTask {
                             try? await Task.sleep(for: .milliseconds(1) * Double.random(in: 0..<300))
-                            let patience = Duration.milliseconds(1) * Double.random(in: 0.01..<30)
+                            let waitLimit = Duration.milliseconds(1) * Double.random(in: 0.01..<30)
                             let task = Task { () throws -> String in
                                 let lock = try client.lock("/lock", options: options)
                                 let timeout: Duration? =
-                                    number % 5 == 0 ? .zero : number % 5 == 1 ? patience : nil
+                                    number % 5 == 0 ? .zero : number % 5 == 1 ? waitLimit : nil
                                 return try await lock.withLock(timeout: timeout) { lease in
                                     tokens.append(lease.fencingToken)
-                                    if inside.add() != 1, !withFaults { Issue.record("two hold") }
+                                    if inside.add() != 1, !withFaults {
+                                        Issue.record("two tasks hold the lock at the same time")
+                                    }
                                     defer { inside.add(-1) }
                                     if number % 3 == 0 { try? await Task.sleep(for: .milliseconds(1)) }
                                     return "done"
                                 }
                             }
                             if number % 5 == 2 {
-                                try? await Task.sleep(for: patience)
+                                try? await Task.sleep(for: waitLimit)
                                 task.cancel()
                             }
                             switch await task.result {
@@ -60,8 +63,8 @@ extension MemoryTurnTests {
                     }
                     for await outcome in group { outcomes[outcome, default: 0] += 1 }
                 }
-                disturber.cancel()
-                await disturber.value
+                faultInjector.cancel()
+                await faultInjector.value
                 #expect(
                     Set(outcomes.keys).isSubset(of: ["done", "timed out", "cancelled"] + (withFaults ? ["lost"] : [])),
                     "\(outcomes)")
@@ -69,10 +72,11 @@ extension MemoryTurnTests {
                 #expect(Set(tokens.all).count == tokens.all.count)
                 if !withFaults { #expect(zip(tokens.all, tokens.all.dropFirst()).allSatisfy { $0 < $1 }) }
                 try await untilChildren(of: NodePath("/lock"), first, count: 0)
-                // A session that has just ended may have no successor yet, and whoever lost an answer looks once more, later.
+                // Skip this check with faults: an expired session may not have been replaced yet, and a contender that
+                // lost a response checks the queue again later.
                 for client in [first, second] where !withFaults {
                     let session = try #require(client.keeper.currentSession)
-                    // Whoever gives the last znode back forgets it a moment after the servers do.
+                    // The client unregisters the last znode shortly after the server deletes it.
                     try await within(.seconds(20)) {
                         while session.core.withLock({ $0.lease.provenNodes.count > 0 || $0.observers.count > 1 }) {
                             try Task.checkCancellation()

@@ -5,16 +5,16 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Locks that are made where they are needed, as a request's handler does, and forgotten at once: the tasks of the process take turns all the
-/// same.
-@Suite(.light) struct LockMadeAnewTests {
+/// The tasks of a process still take turns if each creates its own lock value and discards it after use, as a request
+/// handler does.
+@Suite(.light) struct ShortLivedLockTests {
     private func options(linger: Duration) -> DistributedLock.Options {
         var options = DistributedLock.Options()
         options.fairness = .perProcess(maxConsecutive: 1000, linger: linger)
         return options
     }
 
-    @Test func aLingeringZnodeIsTakenAgain() async throws {
+    @Test func newLockValueReusesTheLingeringZnode() async throws {
         try await MemoryEnsemble().with { client in
             var tokens: [FencingToken] = []
             for _ in 0..<50 {
@@ -26,7 +26,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func thoseWhoWaitAreInOneLine() async throws {
+    @Test func waitersOnSeparateLockValuesShareOneZnode() async throws {
         try await MemoryEnsemble().with { client in
             let first = try await client.lock("/lock", options: options(linger: .zero)).acquire()
             let tokens = Recorder<FencingToken>()
@@ -49,7 +49,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func afterALossTheNextOnesShareAPlaceAgain() async throws {
+    @Test func lockValuesShareANewZnodeAfterALoss() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let lost = try await client.lock("/lock", options: options(linger: .seconds(60))).acquire()
@@ -66,9 +66,9 @@ import ZooKeeperTestKit
         }
     }
 
-    /// Nothing is kept of a lock that was wanted once, and a lingering znode for no longer than that.
+    /// A lock that is used once leaves no state behind, and its znode remains only for the linger time.
     @Test(arguments: [Duration.zero, .milliseconds(200)])
-    func whatIsNoLongerOfUseIsForgotten(linger: Duration) async throws {
+    func unusedTurnsAreDeallocatedAndTheirZnodesDeleted(linger: Duration) async throws {
         try await MemoryEnsemble().with { client in
             for number in 0..<100 {
                 try await client.lock("/locks/\(number)", options: options(linger: linger)).withLock { _ in }
@@ -80,26 +80,26 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func aClientThatIsClosedIsForgotten() async throws {
-        weak var forgotten: ZooKeeperClient?
+    @Test func closedClientIsDeallocatedDespiteALingeringZnode() async throws {
+        weak var weakClient: ZooKeeperClient?
         let ensemble = MemoryEnsemble()
         do {
             let client = try await ensemble.connect()
-            forgotten = client
+            weakClient = client
             try await client.lock("/lock", options: options(linger: .seconds(600))).withLock { _ in }
             await client.close()
         }
-        while forgotten != nil { try await Task.sleep(for: .milliseconds(5)) }
+        while weakClient != nil { try await Task.sleep(for: .milliseconds(5)) }
     }
 
     /// The timer of the first turn's linger time is still set during the second turn.
     @Test(arguments: [false, true])
-    func aClientThatIsClosedDuringATurnIsForgotten(lingersInAnotherSession: Bool) async throws {
-        weak var forgotten: ZooKeeperClient?
+    func clientClosedDuringATurnIsDeallocated(lingersInAnotherSession: Bool) async throws {
+        weak var weakClient: ZooKeeperClient?
         let ensemble = MemoryEnsemble()
         do {
             let client = try await ensemble.connect()
-            forgotten = client
+            weakClient = client
             let lock = try client.lock("/lock", options: options(linger: .seconds(600)))
             try await lock.withLock { _ in }
             let lease = try await lock.acquire()
@@ -112,7 +112,7 @@ import ZooKeeperTestKit
             await lease.release()
         }
         let limit = ContinuousClock.now + .seconds(30)
-        while forgotten != nil, .now < limit { try await Task.sleep(for: .milliseconds(5)) }
-        #expect(forgotten == nil)
+        while weakClient != nil, .now < limit { try await Task.sleep(for: .milliseconds(5)) }
+        #expect(weakClient == nil)
     }
 }
