@@ -1,21 +1,21 @@
 import ZooKeeper
 
-/// Determines since when the contender at the head of a queue holds, as far as an observer can know.
+/// Infers when the contender at the head of a queue acquired the lock.
 ///
-/// The servers keep no history: the `Stat` of a znode tells when it was created, and nothing tells when another one was
-/// deleted. The moment is known in three cases:
+/// ZooKeeper keeps no history. A znode's `Stat` records when it was created, but nothing records when its predecessor
+/// was deleted. The time can be inferred in three cases:
 ///
-/// - The creation of the head was the last change of the list of children. So nobody has left since the head came, and
-///   nobody is ahead of it: it has held from the beginning.
-/// - The head's number is 0: it was the first contender ever at this path.
-/// - The record of the last release, in the parent's data, names the contender with the number before the head's, so
-///   nobody was ever between the two. The head has held since that record was written, which the parent's `Stat` tells,
-///   or since its own creation if that was later.
+/// - The head's creation was the last change to the list of children. No contender has left since then and none is
+///   ahead of it, so it has held the lock since it was created.
+/// - The head's sequence number is 0, so it was the first contender at this path.
+/// - The parent's data records the last release, and the contender in that record has the sequence number just before
+///   the head's. No contender was between the two, so the head has held the lock since that record was written (the
+///   parent's `mtime`) or since its own creation, whichever is later.
 enum HoldingSince {
     /// - Parameters:
     ///   - parent: The `Stat` of the lock's path, as of the listing.
-    ///   - record: The data of the path, in the same version.
-    /// - Returns: Milliseconds since 1970, by the servers' clock; `nil` if the moment cannot be known.
+    ///   - record: The data of the lock's path, at the same version as `parent`.
+    /// - Returns: Milliseconds since 1970 according to the server's clock, or `nil` if the time cannot be inferred.
     static func moment(_ head: ContenderName, _ entry: QueueEntry, parent: Stat, record: ParentData?) -> Int64? {
         guard !entry.isHidden else { return nil }
         if head.sequence.rawValue == 0 || parent.pzxid == entry.fencingToken.rawValue { return entry.entered }
@@ -27,11 +27,11 @@ enum HoldingSince {
 }
 
 extension QueueReader {
-    /// Determines since when the holder in `snapshot` holds; `nil` if that cannot be known, or the data of the path may
-    /// not be read or has changed since the listing.
+    /// Infers when the holder in `snapshot` acquired the lock. Returns `nil` if that is not possible, including when
+    /// the path's data is unreadable or has changed since the listing.
     func holdingSince(_ snapshot: QueueSnapshot, _ parent: Stat) async -> Int64? {
         guard let holder = snapshot.holder, let name = ContenderName(String(holder.node.name)) else { return nil }
-        if let moment = HoldingSince.moment(name, holder, parent: parent, record: nil) { return moment }
+        if let time = HoldingSince.moment(name, holder, parent: parent, record: nil) { return time }
         guard parent.dataLength > 0, let (data, stat) = try? await client.get(path), stat.mzxid == parent.mzxid else {
             return nil
         }

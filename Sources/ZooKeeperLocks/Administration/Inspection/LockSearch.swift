@@ -1,13 +1,13 @@
 public import ZooKeeper
 
 extension ZooKeeperClient {
-    /// Returns all locks at and beneath `root` that somebody holds, sorted by path. The result is empty if `root` does
-    /// not exist.
+    /// Returns all held locks at or under `root`, sorted by path. The result is empty if `root` does not exist.
     ///
-    /// This reads every znode there, up to 256 at the same time. Znodes that may not be read, or that are deleted in
-    /// the meantime, are skipped.
+    /// This method reads every znode in the subtree, up to 256 concurrently. It skips znodes that the client is not
+    /// allowed to read and znodes that are deleted during the search.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized` if `root` itself may not be listed, or what any request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list `root` itself, or
+    ///   one of the errors common to all requests.
     public func locks(beneath root: NodePath) async throws(ZooKeeperError) -> [LockSummary] {
         try await searchLocks(beneath: root) { _ in }.locks
     }
@@ -17,7 +17,7 @@ extension ZooKeeperClient {
     package func searchLocks(
         beneath root: NodePath, onProgress: @escaping @Sendable (Int) -> Void
     ) async throws(ZooKeeperError) -> LockSearchResult {
-        let result = await withTaskGroup(of: LockSearch.Look.self) { group in
+        let result = await withTaskGroup(of: LockSearch.Visit.self) { group in
             await LockSearch.search(root, self, in: &group, onProgress)
         }
         var found = try result.get()
@@ -37,46 +37,46 @@ package struct LockSearchResult: Sendable {
 }
 
 private enum LockSearch {
-    /// The number of znodes that are read at the same time.
-    static let width = 256
+    /// The maximum number of znodes to read concurrently.
+    static let maximumConcurrentReads = 256
 
     struct Finding: Sendable {
         var lock: LockSummary?
-        /// Children that are not contenders: there may be locks beneath them.
+        /// The children that are not contenders, and may therefore contain more locks.
         var beneath: [NodePath]
     }
 
-    // A struct: a task group of tuples with such a result returns nothing, or garbage, in a release build (Swift
-    // 6.3.1).
-    struct Look: Sendable {
+    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
+    // returns nothing or corrupt values.
+    struct Visit: Sendable {
         var path: NodePath
         var finding: Result<Finding, ZooKeeperError>
     }
 
-    /// Keeps the servers busy: as soon as one answer has come, the next znode is read.
+    /// Searches the subtree, starting a new read as soon as each response arrives.
     static func search(
-        _ root: NodePath, _ client: ZooKeeperClient, in group: inout TaskGroup<Look>,
+        _ root: NodePath, _ client: ZooKeeperClient, in group: inout TaskGroup<Visit>,
         _ onProgress: @Sendable (Int) -> Void
     ) async -> Result<LockSearchResult, ZooKeeperError> {
         var found = LockSearchResult()
         var pending = [root]
         var (running, done) = (0, 0)
         while true {
-            while running < width, let path = pending.popLast() {
-                group.addTask { await Look(path: path, finding: result(at: path, client)) }
+            while running < maximumConcurrentReads, let path = pending.popLast() {
+                group.addTask { await Visit(path: path, finding: result(at: path, client)) }
                 running += 1
             }
-            guard let look = await group.next() else { return .success(found) }
+            guard let visit = await group.next() else { return .success(found) }
             running -= 1
             done += 1
-            switch look.finding {
+            switch visit.finding {
             case .success(let finding):
                 if let lock = finding.lock { found.locks.append(lock) }
                 pending += finding.beneath
             // The znode was deleted in the meantime.
             case .failure(let error) where error.code == .noNode: break
-            case .failure(let error) where error.code == .notAuthorized && look.path != root:
-                found.denied.append(look.path)
+            case .failure(let error) where error.code == .notAuthorized && visit.path != root:
+                found.denied.append(visit.path)
             case .failure(let error):
                 group.cancelAll()
                 return .failure(error)
@@ -96,7 +96,7 @@ private enum LockSearch {
     private static func finding(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Finding {
         let names = QueueNames(try await client.children(path))
         let beneath = names.others
-            // The servers' own znodes.
+            // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
             .map { path.appending(unchecked: $0) }
         for (index, name) in names.contenders.enumerated() {

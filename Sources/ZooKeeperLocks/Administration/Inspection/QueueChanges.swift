@@ -1,14 +1,15 @@
 public import ZooKeeper
 
-/// The queue of a lock as a sequence of snapshots: the current one, then one after each contender that comes or goes.
+/// An asynchronous sequence of snapshots of a lock's queue. It yields the current queue, followed by a new snapshot
+/// whenever a contender joins or leaves.
 ///
-/// The list is read together with a one-shot watch for the next change, so no change goes unseen and nothing is polled.
-/// Changes that come faster than they are read show as one. The sequence goes on through lost connections, into new
-/// sessions, and through the removal of the lock's path, which shows as an empty queue.
+/// Each listing sets a one-shot watch for the next change, so the sequence stays up to date without polling. Changes
+/// that occur faster than the consumer reads them are combined into one snapshot. The sequence continues after
+/// connection loss and session expiry. If the lock's path is deleted, it yields an empty queue.
 ///
-/// Every change of the queue wakes the reader of this sequence, so use it to observe a lock. Contenders do not need it.
+/// Every change to the queue wakes the consumer, so use this sequence only for monitoring. Contenders do not need it.
 public struct QueueChanges: AsyncSequence, Sendable {
-    /// The queue at one moment.
+    /// The queue at a point in time.
     public typealias Element = QueueSnapshot
 
     fileprivate let client: ZooKeeperClient
@@ -36,18 +37,18 @@ public struct QueueChanges: AsyncSequence, Sendable {
         /// Waits for a snapshot that differs from the last one, and returns it.
         ///
         /// - Returns: The snapshot; `nil` if the calling task is cancelled.
-        /// - Throws: A `ZooKeeperError` that cannot be retried: `closed`, `notAuthorized`, `tooManyWatches`.
+        /// - Throws: A non-retriable `ZooKeeperError` with the code `closed`, `notAuthorized` or `tooManyWatches`.
         public mutating func next() async throws(ZooKeeperError) -> QueueSnapshot? {
             try await next(isolation: nil)
         }
 
-        /// Does the same as ``next()``, on the given actor.
+        /// Behaves like ``next()``, but runs on the given actor.
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> QueueSnapshot? {
             try await cursor.next(&state) { state async throws(ZooKeeperError) in
                 let (snapshot, watch) = try await Self.read(&state.reader)
-                // A child has come and gone again, or there is a new session.
+                // The snapshot is unchanged if a child was created and deleted again, or if only the session changed.
                 guard snapshot != state.last else { return (nil, watch) }
                 state.last = snapshot
                 return (snapshot, watch)
@@ -73,10 +74,11 @@ public struct QueueChanges: AsyncSequence, Sendable {
 }
 
 extension ZooKeeperClient {
-    /// Returns the current queue of the lock at `path`. It has no contenders if nobody holds the lock, or if the path
-    /// does not exist.
+    /// Returns the current queue of the lock at `path`. The queue is empty if the lock is free or the path does not
+    /// exist.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized` if the path may not be listed, or what any request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list the path, or one
+    ///   of the errors common to all requests.
     public func queue(of path: NodePath) async throws(ZooKeeperError) -> QueueSnapshot {
         var reader = QueueReader(self, path)
         do throws(ZooKeeperError) {
@@ -90,8 +92,8 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Returns the queue of the lock at `path` as a sequence: the current one, then one after each contender that comes
-    /// or goes.
+    /// Returns a sequence that yields the current queue of the lock at `path`, followed by a new snapshot whenever a
+    /// contender joins or leaves.
     public func queueChanges(of path: NodePath) -> QueueChanges {
         QueueChanges(client: self, path: path)
     }

@@ -1,45 +1,49 @@
 public import ZooKeeper
 
-/// One contender of a lock, as an observer sees it.
+/// A contender in a lock's queue, as seen by an observer.
 public struct QueueEntry: Hashable, Sendable {
-    /// The library whose naming a contender follows.
+    /// The library whose znode naming scheme a contender uses.
     public enum Naming: Hashable, Sendable {
-        /// `_c_<uuid>-lock-<number>`, or another marker: Apache Curator, and this library.
+        /// The scheme of Apache Curator and this library: `_c_<uuid>-lock-<number>`, or the same with another marker in
+        /// place of `lock`.
         case curator
-        /// `_c_<32 digits>-lock-<number>`: go-zookeeper.
+        /// The scheme of go-zookeeper: `_c_<32 digits>-lock-<number>`.
         case goZookeeper
-        /// `<32 digits>__lock__<number>`: kazoo.
+        /// The scheme of kazoo: `<32 digits>__lock__<number>`.
         case kazoo
-        /// Any other naming. No entry of a queue has it: a znode that is not named in one of the three ways above is
-        /// not a contender.
+        /// Any other scheme. This case never appears in a queue, because a znode that matches none of the other schemes
+        /// is not a contender.
         case other
     }
 
     /// The contender's znode.
     public var node: NodePath
-    /// The library whose naming the contender follows.
+    /// The library whose znode naming scheme the contender uses.
     public var naming: Naming
-    /// What the contender asks for.
+    /// The kind of access that the contender requests.
     public var claim: Claim
-    /// The token that the contender holds with, or will hold with: the `czxid` of its znode. This and the numbers below
-    /// are 0 if the znode may not be read and the servers reveal nothing about it, which is so from versions 3.8.4 and
-    /// 3.9.2 on.
+    /// The contender's fencing token, which is the `czxid` of its znode. A waiter keeps this token when it becomes the
+    /// holder.
+    ///
+    /// From ZooKeeper 3.8.4 and 3.9.2, servers hide the `Stat` of a znode that the client is not allowed to read. In
+    /// that case, this token, ``entered``, ``session`` and ``version`` are all 0.
     public var fencingToken: FencingToken
-    /// When the contender's znode was created, and its wait began, by the servers' clock, in milliseconds since 1970.
+    /// When the contender's znode was created, in milliseconds since 1970 according to the server's clock.
     public var entered: Int64
-    /// The session that keeps the znode alive; 0 for a persistent znode, which stays until somebody deletes it.
+    /// The ID of the session that owns the znode. This is 0 for a persistent znode, which remains until it is
+    /// explicitly deleted.
     public var session: Int64
-    /// The version of the znode's data. Use it to delete the znode only if nobody has written to it since.
+    /// The version of the znode's data. Use it to delete the znode only if it has not been modified since it was read.
     public var version: Int32
-    /// The contender's record, if it wrote one. Contenders of this library do.
+    /// The contender's owner record, if it has one. Contenders that use this library always write one.
     public var owner: Owner?
-    /// The text by which contenders of other libraries describe themselves: kazoo's `identifier`, or the address that
-    /// Curator writes. `nil` if there is no readable text.
+    /// The description written by a contender from another library, such as kazoo's `identifier` or the address that
+    /// Curator writes. This is `nil` if the znode contains no readable text.
     public var identifier: String?
-    /// The request to give up that was in the contender's znode when it was read; `nil` if there was none.
+    /// The revocation request that the znode contained when it was read, if any.
     public var revocation: RevocationRequest?
 
-    /// Whether the servers reveal nothing about the znode but its name; see ``fencingToken``.
+    /// Whether the server hid everything about the znode except its name. See ``fencingToken``.
     package var isHidden: Bool { fencingToken.rawValue == 0 }
 
     init(_ name: ContenderName, at node: NodePath, _ stat: Stat, data: [UInt8]?) {
@@ -55,8 +59,8 @@ public struct QueueEntry: Hashable, Sendable {
         identifier = owner == nil && revocation == nil ? data.flatMap(Self.text) : nil
     }
 
-    /// Returns the data of another library as text for people; `nil` if it is empty, too long, not UTF-8, or has
-    /// control characters.
+    /// Returns another library's data as human-readable text. Returns `nil` if the data is empty, too long or not
+    /// UTF-8, or contains control characters.
     private static func text(_ data: [UInt8]) -> String? {
         guard !data.isEmpty, data.count <= Owner.maximumLabelLength, let text = String(validating: data, as: UTF8.self),
             text.unicodeScalars.allSatisfy({ $0.value >= 0x20 && $0.value != 0x7F })

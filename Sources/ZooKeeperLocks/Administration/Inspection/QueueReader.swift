@@ -1,13 +1,14 @@
 import ZooKeeper
 
-/// Reads the records of contenders, each once. So a queue that has moved on by one contender costs one listing.
+/// Reads contenders' records and caches them, so that refreshing the queue after a contender leaves costs only one
+/// listing.
 struct QueueReader: Sendable {
     let client: ZooKeeperClient
     let path: NodePath
-    private var known: [ContenderName: QueueEntry] = [:]
+    private var cache: [ContenderName: QueueEntry] = [:]
 
-    /// The number of contenders that are read at the same time.
-    private static let width = 64
+    /// The maximum number of contenders to read concurrently.
+    private static let maximumConcurrentReads = 64
 
     init(_ client: ZooKeeperClient, _ path: NodePath) {
         self.client = client
@@ -18,15 +19,15 @@ struct QueueReader: Sendable {
     mutating func read(_ names: [String]) async throws(ZooKeeperError) -> QueueSnapshot {
         let names = QueueNames(names)
         let current = Set(names.contenders)
-        known = known.filter { current.contains($0.key) }
-        for (name, entry) in try await entries(of: names.contenders.filter { known[$0] == nil }) { known[name] = entry }
-        // A contender that has left between the listing and the reading is not shown.
+        cache = cache.filter { current.contains($0.key) }
+        for (name, entry) in try await entries(of: names.contenders.filter { cache[$0] == nil }) { cache[name] = entry }
+        // Omit contenders that left between the listing and the read.
         return QueueSnapshot(
-            path: path, entries: names.contenders.compactMap { known[$0] }, others: names.others,
+            path: path, entries: names.contenders.compactMap { cache[$0] }, others: names.others,
             permits: try await permits(names.contenders))
     }
 
-    /// Returns the number of permits if the names of the contenders are those of a semaphore.
+    /// Returns the total number of permits if the contenders' names show that the path is a semaphore.
     func permits(_ names: [ContenderName]) async throws(ZooKeeperError) -> Int? {
         guard names.contains(where: { if case .permits = $0.claim { true } else { false } }) else { return nil }
         do throws(ZooKeeperError) {
@@ -39,29 +40,29 @@ struct QueueReader: Sendable {
 
     private func entries(of names: [ContenderName]) async throws(ZooKeeperError) -> [(ContenderName, QueueEntry)] {
         var entries: [(ContenderName, QueueEntry)] = []
-        var rest = names[...]
-        while !rest.isEmpty {
-            for reading in await Self.read(rest.prefix(Self.width), at: path, client) {
+        var remaining = names[...]
+        while !remaining.isEmpty {
+            for reading in await Self.read(remaining.prefix(Self.maximumConcurrentReads), at: path, client) {
                 if let entry = try reading.result.get() { entries.append((reading.name, entry)) }
             }
-            rest = rest.dropFirst(Self.width)
+            remaining = remaining.dropFirst(Self.maximumConcurrentReads)
         }
         return entries
     }
 
-    // A struct: a task group of tuples with such a result returns nothing, or garbage, in a release build (Swift
-    // 6.3.1).
-    private struct Reading: Sendable {
+    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
+    // returns nothing or corrupt values.
+    private struct ReadResult: Sendable {
         var name: ContenderName
         var result: Result<QueueEntry?, ZooKeeperError>
     }
 
     private static func read(
         _ names: ArraySlice<ContenderName>, at path: NodePath, _ client: ZooKeeperClient
-    ) async -> [Reading] {
-        await withTaskGroup(of: Reading.self) { group in
+    ) async -> [ReadResult] {
+        await withTaskGroup(of: ReadResult.self) { group in
             for name in names {
-                group.addTask { await Reading(name: name, result: result(name, at: path, client)) }
+                group.addTask { await ReadResult(name: name, result: result(name, at: path, client)) }
             }
             return await group.reduce(into: []) { $0.append($1) }
         }
@@ -77,7 +78,7 @@ struct QueueReader: Sendable {
         }
     }
 
-    /// - Returns: `nil` if the contender is gone.
+    /// - Returns: `nil` if the contender's znode has been deleted.
     static func entry(
         _ name: ContenderName, at path: NodePath, _ client: ZooKeeperClient
     ) async throws(ZooKeeperError) -> QueueEntry? {
@@ -94,10 +95,10 @@ struct QueueReader: Sendable {
         }
     }
 
-    /// Returns the entry of a contender whose znode this client may not read. Its place in the queue is known all the
-    /// same; servers from 3.8.4 and 3.9.2 on tell no more than that.
+    /// Returns the entry for a contender whose znode this client is not allowed to read. Its position in the queue is
+    /// still known, but from ZooKeeper 3.8.4 and 3.9.2, servers hide everything else.
     ///
-    /// - Returns: `nil` if the contender is gone.
+    /// - Returns: `nil` if the contender's znode has been deleted.
     static func unreadable(
         _ name: ContenderName, at node: NodePath, _ client: ZooKeeperClient
     ) async throws(ZooKeeperError) -> QueueEntry? {

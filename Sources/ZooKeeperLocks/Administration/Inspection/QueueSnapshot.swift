@@ -1,20 +1,24 @@
 public import ZooKeeper
 
-/// The queue of a lock at one moment.
+/// The queue of a lock at a point in time.
 public struct QueueSnapshot: Hashable, Sendable {
     /// The path of the lock.
     public var path: NodePath
-    /// The contenders, in the order in which they are served. The first one holds the lock, or is about to learn that
-    /// it does.
+    /// The contenders, in the order in which they are served. The first one holds the lock, although it may not have
+    /// been notified yet.
     public var entries: [QueueEntry]
-    /// The names of children that are not contenders. Nobody waits for them.
+    /// The names of children that are not contenders. They do not block the lock.
     public var others: [String]
     /// The number of permits, if the lock is a semaphore.
     public var permits: Int?
-    /// When ``holder`` began to hold, by the servers' clock, in milliseconds since 1970; `nil` if that is not known.
-    /// The servers keep no history, so it is known in three cases only: nobody has come or gone since the holder came;
-    /// the holder is the first contender ever at this path; or the holder of an exclusive lock came directly after a
-    /// holder that had to wait itself. Only ``ZooKeeper/ZooKeeperClient/queue(of:)`` determines it.
+    /// When ``holder`` acquired the lock, in milliseconds since 1970 according to the server's clock, or `nil` if
+    /// unknown. Only ``ZooKeeper/ZooKeeperClient/queue(of:)`` sets this property.
+    ///
+    /// ZooKeeper keeps no history, so the time is known in only three cases:
+    ///
+    /// - No contender has joined or left since the holder joined.
+    /// - The holder is the first contender that ever used this path.
+    /// - The lock is exclusive, and the holder directly follows a holder that also had to wait.
     public var holdingSince: Int64?
 
     /// Creates a snapshot, for tests.
@@ -29,15 +33,16 @@ public struct QueueSnapshot: Hashable, Sendable {
         self.holdingSince = holdingSince
     }
 
-    /// The contender that holds the lock, or the first of those that do; `nil` if the lock is free.
+    /// The contender that holds the lock, or `nil` if the lock is free. If there are several holders, this is the
+    /// first.
     public var holder: QueueEntry? { entries.first }
 
-    /// All contenders that hold, in order. Only readers and contenders of a semaphore can hold together.
+    /// All current holders, in queue order. Only read locks and semaphores can have more than one.
     public var holders: ArraySlice<QueueEntry> {
         entries.prefix(Self.holderCount(of: entries.lazy.map(\.claim), permits: permits))
     }
 
-    /// Returns how many contenders hold in a queue with these claims.
+    /// Returns the number of holders in a queue with the given claims.
     static func holderCount(of claims: some Collection<Claim>, permits: Int?) -> Int {
         switch claims.first {
         case .read?: claims.prefix { $0 == .read }.count
@@ -57,7 +62,7 @@ public struct QueueSnapshot: Hashable, Sendable {
         return max(1, count)
     }
 
-    /// The contenders that wait, in order.
+    /// The waiters, in queue order.
     public var waiting: ArraySlice<QueueEntry> { entries.dropFirst(holders.count) }
 
     /// Returns the number of contenders ahead of the one with the znode `node`; `nil` if it is not in the queue.
@@ -65,22 +70,22 @@ public struct QueueSnapshot: Hashable, Sendable {
         entries.firstIndex { $0.node == node }
     }
 
-    /// Returns the contender with the given token; `nil` if there is none. Contenders whose token is not known
-    /// (``QueueEntry/fencingToken``) are never returned.
+    /// Returns the contender with the given token, or `nil` if there is none. A contender whose
+    /// ``QueueEntry/fencingToken`` is hidden never matches.
     public func entry(with token: FencingToken) -> QueueEntry? {
         guard token.rawValue != 0 else { return nil }
-        // The turn is not compared: only the process itself knows which turn it has with its znode.
+        // Ignore the turn, because it is not stored in the znode and only the holding process knows it.
         return entries.first { $0.fencingToken.rawValue == token.rawValue }
     }
 }
 
-/// A lock that somebody holds, without details of the contenders that wait.
+/// A summary of a held lock, without details of its waiters.
 public struct LockSummary: Hashable, Sendable {
     /// The path of the lock.
     public var path: NodePath
-    /// The contender that holds the lock, or the first of those that do.
+    /// The contender that holds the lock. If there are several holders, this is the first.
     public var holder: QueueEntry
-    /// The number of contenders that wait. Those that hold together with ``holder`` do not count.
+    /// The number of waiters. Contenders that hold the lock alongside ``holder`` are not counted.
     public var waiting: Int
 
     /// Creates a summary, for tests.

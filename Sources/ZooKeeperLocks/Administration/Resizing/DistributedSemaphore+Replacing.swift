@@ -1,8 +1,8 @@
 public import ZooKeeper
 
-/// Rolling updates to another number of permits.
+/// Rolling updates that change the number of permits.
 extension DistributedSemaphore {
-    /// Creates a semaphore with `permits` permits that works together with programs that still name the `former`
+    /// Creates a semaphore with `permits` permits that can run alongside clients that still specify the previous
     /// number.
     ///
     /// ```swift
@@ -10,29 +10,29 @@ extension DistributedSemaphore {
     /// let exports = try client.semaphore("/shop/exports", permits: 7, replacing: 3)
     /// ```
     ///
-    /// Old and new programs take turns in one queue. While one of the new programs holds permits, the permits held in
-    /// all are at most the smaller of the two numbers.
+    /// Old and new clients share one queue. While a new client holds permits, the total number of permits held is at
+    /// most the smaller of the two numbers.
     ///
-    /// When the last of the old programs is gone, change the path, once:
-    /// ``ZooKeeper/ZooKeeperClient/changePermits(of:to:acl:timeout:)``, or `zklock change --permits 7 /shop/exports`.
-    /// From then on the new number applies, also to programs that are already running, and the next version can drop
-    /// `replacing`. To abandon the update instead, change the path to the former number.
+    /// After the last old client has stopped, call ``ZooKeeper/ZooKeeperClient/changePermits(of:to:acl:timeout:)``
+    /// once, or run `zklock change --permits 7 /shop/exports`. The new number then applies to all clients, including
+    /// those that are already running, and your next release can drop `replacing`. To abandon the update instead,
+    /// change the path to the previous number.
     ///
-    /// Until the change, a contender that asks for more than the former number at once is refused
-    /// (``LockError/permitsDisagree(_:expected:found:)``). If the new number is the smaller one, an acquire takes one
-    /// more request.
+    /// Until the path is changed, a single request for more than the previous number of permits throws
+    /// ``LockError/permitsDisagree(_:expected:found:)``. If the new number is smaller, each acquire takes one extra
+    /// request during that time.
     ///
     /// - Parameters:
-    ///   - path: The znode of the semaphore.
+    ///   - path: The path of the semaphore.
     ///   - permits: The new number of permits, up to 99,999,999.
-    ///   - former: The former number of permits.
-    ///   - client: The client in whose sessions the contenders stand.
-    ///   - options: The settings of every contender.
-    /// - Throws: What ``init(_:permits:client:options:)`` throws.
+    ///   - former: The previous number of permits.
+    ///   - client: The client whose session owns the contenders' znodes.
+    ///   - options: The options that apply to every contender.
+    /// - Throws: The same errors as ``init(_:permits:client:options:)``.
     public init(
         _ path: NodePath, permits: Int, replacing former: Int, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
-        // The former number has to pass the same checks.
+        // Validate the previous number in the same way as the new one.
         _ = try Self(path, permits: former, client: client, options: options)
         try self.init(path, permits: permits, client: client, options: options)
         if former != permits { transition = PermitTransition(to: permits, from: former) }
@@ -40,8 +40,8 @@ extension DistributedSemaphore {
 }
 
 extension ZooKeeperClient {
-    /// Returns a semaphore with `permits` permits at `path` that works together with programs that still name the
-    /// `former` number; see ``DistributedSemaphore/init(_:permits:replacing:client:options:)``.
+    /// Returns a semaphore with `permits` permits at `path` that can run alongside clients that still specify the
+    /// previous number. See ``DistributedSemaphore/init(_:permits:replacing:client:options:)``.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument` or `invalidACL`.
     public func semaphore(

@@ -1,20 +1,20 @@
 import ZooKeeper
 
-/// Replaces a path by one with another number of permits or stripes.
+/// Recreates a path with a different number of permits or stripes.
 ///
-/// The number is stored in the data of the path. Contenders that wait there have read the old number and would go on
-/// counting by it. So a holder of all permits or stripes replaces the path as a whole. One transaction deletes all
-/// contenders, which are the replacer itself and those that wait behind it, deletes the path, and creates it anew. A
-/// path that has children cannot be deleted, so a contender that has come in the meantime is never overlooked: the
-/// transaction fails as a whole and is tried again. At no moment does one program count by the old number and another
-/// one by the new, and a replacer that is killed leaves nothing to clean up.
+/// The number is stored in the path's data. Updating it in place is unsafe, because waiters have already read the old
+/// number and would keep using it. Instead, a client that holds all permits or stripes replaces the whole path. One
+/// transaction deletes every contender (that client and the waiters behind it), deletes the path, and creates it again.
+/// A znode with children cannot be deleted, so if a new contender joins in the meantime, the transaction fails and is
+/// retried. The old and new numbers are therefore never in use at the same time, and a client that is killed during the
+/// replacement leaves nothing to clean up.
 ///
-/// The last contender in a queue is deleted first. The contender behind the head would take the removal of the head's
-/// znode as its grant, unless it had heard before that its own znode is gone. Watch events arrive in the order of the
-/// operations in the transaction.
+/// Contenders are deleted from the back of the queue to the front, because watch events arrive in the order of the
+/// transaction's operations. The first waiter must learn that its own znode was deleted before it sees the holder's
+/// deletion, which it would otherwise treat as a grant.
 ///
-/// The contenders that waited find their znodes gone, enter the queue again, as they do whenever somebody deletes their
-/// znodes, and read the new number. Programs of every version do that.
+/// The waiters then rejoin the queue, as they do after any external deletion, and read the new number. Every version of
+/// this library behaves this way.
 struct PathReplacement: Sendable {
     let path: NodePath
     let client: ZooKeeperClient
@@ -22,10 +22,10 @@ struct PathReplacement: Sendable {
     let data: [UInt8]
     /// A lease on all permits or stripes of the path.
     let lease: Lease
-    /// For stripes, a lease on the path itself, which a program may use as a plain lock.
+    /// For a striped lock, a lease on the path itself, which an application may be using as a plain lock.
     var pathLease: Lease?
 
-    /// Replaces the path, and tries again while contenders come and go.
+    /// Replaces the path. Retries if contenders join or leave during the attempt.
     ///
     /// - Throws: ``LockError/lost(_:_:token:)`` if the lease is lost; ``LockError/cancelled(_:)``;
     ///   ``LockError/timedOut(_:ahead:holder:)`` after `deadline`; ``LockError/session(_:)``, with `notEmpty` if the
@@ -39,11 +39,11 @@ struct PathReplacement: Sendable {
                 }
             } catch {
                 switch error.code {
-                // A contender has come or gone between the listing and the transaction.
+                // A contender joined or left between the listing and the transaction.
                 case .noNode where error.operation == "commit", .notEmpty where error.operation == "commit",
                     .badVersion:
                     try checkHeld()
-                // That takes the right to write, which the rest does not.
+                // Only raising the version needs the `write` permission, so retry without it.
                 case .notAuthorized where error.operation == "commit" && raisesVersion: raisesVersion = false
                 case _ where error.outcomeIsUnknown:
                     if try await isDone(after: error, by: deadline) { return }
@@ -65,15 +65,15 @@ struct PathReplacement: Sendable {
         try pathLease?.checkHeld()
     }
 
-    /// Returns whether the transaction was committed although its answer was lost. Nobody else deletes the lease's
-    /// znode and also creates the path anew, after the lease was granted, with the new number.
+    /// Returns whether the transaction committed even though its response was lost. It did if the lease's znode is
+    /// deleted and the path was recreated with the new number after the grant, because nothing else has both effects.
     func isDone(
         after loss: ZooKeeperError, by deadline: ContinuousClock.Instant?
     ) async throws(LockError) -> Bool {
-        // The lease may be over, since it takes long to notice that a connection is lost. And the caller has to be told
-        // what has become of the path, even if that takes a moment longer than the timeout.
-        let usual = ContinuousClock.now + client.configuration.requestTimeout
-        let limit = deadline.map { min(usual, max($0, .now + .seconds(1))) } ?? usual
+        // Do not depend on the lease, which may have expired while the connection loss was being detected. The caller
+        // needs to know the outcome, so this check may run slightly past the timeout.
+        let requestDeadline = ContinuousClock.now + client.configuration.requestTimeout
+        let limit = deadline.map { min(requestDeadline, max($0, .now + .seconds(1))) } ?? requestDeadline
         do throws(LockError) {
             return try await Patience.until(limit).ask(about: path) { () async throws(ZooKeeperError) in
                 try await client.sync(path)
@@ -87,12 +87,12 @@ struct PathReplacement: Sendable {
         }
     }
 
-    /// - Parameter raisesVersion: Whether to give the new path a version that the former one never had.
+    /// - Parameter raisesVersion: Whether to give the new path a data version that the old path never had.
     private func transaction(raisesVersion: Bool) async throws(ZooKeeperError) -> Transaction {
         let (acl, stat) = try await client.acl(of: path)
         try acl.checkHashes(of: path)
         var transaction = Transaction()
-        // A replacer that has lost its place must not delete other contenders, which may hold the lock by then.
+        // If our lease has been lost, the transaction must fail, because other contenders may hold the lock by now.
         for node in lease.contender.nodes { transaction.check(node) }
         if let pathLease { transaction.check(pathLease.node) }
         let names = try await client.children(path)
@@ -103,10 +103,11 @@ struct PathReplacement: Sendable {
             transaction.delete(stripe)
         }
         transaction.delete(path, version: stat.version)
-        // Persistent, so that the number is still there after the path has not been used for a long time.
+        // Make the path persistent so that the number survives long periods of disuse.
         transaction.create(path, data: data, mode: .persistent, acl: acl)
-        // A program that sets permits aside by the former number, or has found a path without data, names the version
-        // that it has read. So no version may come again. There are few: hardly anything else writes to the path.
+        // A client that reserves permits under the old number, or initializes an empty path, makes its write
+        // conditional on the version that it read. The new path must therefore not reuse a version. This takes few
+        // operations, because the path is rarely written.
         if raisesVersion, stat.version < 1000 {
             for _ in 0...stat.version { transaction.set(path, data: data) }
         }
@@ -122,7 +123,7 @@ struct PathReplacement: Sendable {
             guard let contender = ContenderName(name) else {
                 throw ZooKeeperError(
                     .notEmpty, operation: "change", path: queue,
-                    detail: "\(name) is not a contender: delete or move it, then try again")
+                    detail: "\(name) is not a contender; delete or move it, then try again")
             }
             contenders.append(contender)
         }
@@ -136,7 +137,7 @@ struct PathReplacement: Sendable {
         var names: Result<[String], ZooKeeperError>
     }
 
-    /// Lists all stripes at once: the longer it takes, the more contenders come and go in the meantime.
+    /// Lists all stripes concurrently, to minimize the time in which contenders can join or leave.
     private func contents(of stripes: [NodePath]) async throws(ZooKeeperError) -> [(NodePath, [String])] {
         let contents = await withTaskGroup(of: Content.self) { group in
             for stripe in stripes {
@@ -157,10 +158,10 @@ struct PathReplacement: Sendable {
 }
 
 extension [ACL] {
-    /// Checks that these rights, as they were read from `path`, can be given to another znode.
+    /// Checks that this ACL, as read from `path`, can be applied to another znode.
     ///
-    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the servers hide the hashes of passwords, as they do
-    ///   from sessions without the right to change the access rights.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the server masked the password hashes, which it does
+    ///   for sessions without the `admin` permission.
     func checkHashes(of path: NodePath) throws(ZooKeeperError) {
         guard contains(where: { $0.scheme == "digest" && $0.id.hasSuffix(":x") }) else { return }
         throw RequestFailure(.notAuthorized).lacking("admin", on: path).error(operation: "get ACL", path: path)

@@ -1,25 +1,26 @@
 import Locking
 import ZooKeeper
 
-/// Uses a semaphore whose number of permits is about to change, beside programs that know only the former number.
+/// Acquires permits during a rolling update, alongside clients that know only the previous number of permits.
 ///
-/// The path stores the number that applies. All programs that use the path at the same time count by that number, since
-/// programs of every version refuse to enter otherwise. Until the path is changed
-/// (``ZooKeeper/ZooKeeperClient/changePermits(of:to:acl:timeout:)``), it is the former number. So:
+/// All concurrent clients use the number stored at the path, because every version of this library rejects a mismatch.
+/// The path stores the previous number until ``ZooKeeper/ZooKeeperClient/changePermits(of:to:acl:timeout:)`` is called.
+/// There are two cases:
 ///
-/// - *More permits than before*: nobody holds more than the former number, since everybody counts by it.
-/// - *Fewer permits*: programs that know only the former number would let that many in. So before this contender
-///   enters, the difference is set aside (``PermitReserve``). Every contender behind this one entered after that, and
-///   counts the reserve. Consider the last in the queue of all contenders that hold while this one does: it is this
-///   one, or one behind it. It was granted because its own permits and all those ahead of it, including the reserve,
-///   add up to at most the former number. That leaves at most the new number for all holders. Contenders ahead that
-///   were granted earlier are counted, too: this one waits for them.
+/// - *Increase*: All clients use the previous number, so it is never exceeded.
+/// - *Decrease*: Old clients would admit too many holders, so the difference is reserved (``PermitReserve``) before
+///   this contender joins. Every contender behind this one joins later and therefore counts the reserve. To see why the
+///   new limit holds, consider the last holder in the queue while this contender holds permits. It is either this
+///   contender or one behind it. It was admitted because its permits plus all those ahead of it, including the reserve,
+///   add up to at most the previous number. That leaves at most the new number for all holders. The sum includes
+///   earlier holders too, because this contender waits for them.
 ///
-/// The reserve must have been there when this contender entered, so it is checked again after the grant. Only the
-/// change removes the reserve. It waits for every contender ahead of it in the queue, and lets nobody pass.
+/// This argument requires the reserve to have existed when this contender joined, so the reserve is checked again after
+/// the grant. Only `changePermits` removes the reserve, and it waits for all earlier contenders while blocking later
+/// ones.
 final class PermitTransition: Sendable {
     private struct State {
-        /// The number of permits that the path has, as far as it is known.
+        /// The last known number of permits stored at the path.
         var stored: Int
         var reserve: PermitReserve?
     }
@@ -31,34 +32,33 @@ final class PermitTransition: Sendable {
     init(to permits: Int, from former: Int) {
         self.permits = permits
         self.former = former
-        // The first contender creates the path, with the former number: programs that know only that one may still
-        // come.
+        // If the path does not exist yet, create it with the previous number, because old clients may still join.
         state = Locked(State(stored: former))
     }
 
-    /// - Parameter entrance: An entrance for `count` permits of the new number.
+    /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
     func acquire(
-        _ count: Int, _ entrance: QueueEntrance, timeout: Duration?,
+        _ count: Int, _ queue: QueueEntrance, timeout: Duration?,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         let begin = ContinuousClock.now
-        let patience = Patience(timeout)
+        let retry = Patience(timeout)
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
-                // The path does not have that many permits yet, and waiting for them would hold up everybody behind.
+                // The path does not have that many permits yet, and waiting for them would block all later contenders.
                 guard count <= stored else {
-                    throw .permitsDisagree(entrance.path, expected: permits, found: try await found(entrance, patience))
+                    throw .permitsDisagree(queue.path, expected: permits, found: try await storedPermits(queue, retry))
                 }
                 var reserve = known
-                if stored > permits, reserve == nil { reserve = try await setAside(stored, entrance, patience) }
-                let rest = timeout?.rest(since: begin)
-                var policy = entrance.policy
+                if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, retry) }
+                let remaining = timeout?.rest(since: begin)
+                var policy = queue.policy
                 policy.permits = stored
-                let lease = try await QueueEntrance(entrance, policy: policy)
-                    .acquire(timeout: rest, onPosition: onPosition, file: file, line: line)
+                let lease = try await QueueEntrance(queue, policy: policy)
+                    .acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
                 if stored <= permits { return lease }
-                if try await isCovered(lease, by: reserve, entrance, timeout == nil ? .whileHeld(lease) : patience) {
+                if try await isCovered(lease, by: reserve, queue, timeout == nil ? .whileHeld(lease) : retry) {
                     return lease
                 }
                 state.withLock { $0.reserve = nil }
@@ -66,49 +66,49 @@ final class PermitTransition: Sendable {
             } catch {
                 guard case .permitsDisagree(_, _, let found) = error else { throw error }
                 guard let found, found != stored, found == permits || found == former else {
-                    throw .permitsDisagree(entrance.path, expected: permits, found: found)
+                    throw .permitsDisagree(queue.path, expected: permits, found: found)
                 }
                 state.withLock { $0 = State(stored: found) }
             }
         }
     }
 
-    /// Returns how many permits can be held at the same time by programs like this one.
-    func available(_ entrance: QueueEntrance, timeout: Duration?) async throws(LockError) -> Int {
-        min(permits, try await found(entrance, Patience(timeout)) ?? permits)
+    /// Returns how many permits updated clients can currently hold at the same time.
+    func available(_ queue: QueueEntrance, timeout: Duration?) async throws(LockError) -> Int {
+        min(permits, try await storedPermits(queue, Patience(timeout)) ?? permits)
     }
 
-    private func found(_ entrance: QueueEntrance, _ patience: Patience) async throws(LockError) -> Int? {
-        try await patience.ask(about: entrance.path) { () async throws(ZooKeeperError) in
-            guard let data = try await entrance.client.getIfExists(entrance.path)?.data, !data.isEmpty else {
+    private func storedPermits(_ queue: QueueEntrance, _ retry: Patience) async throws(LockError) -> Int? {
+        try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
+            guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
                 return former
             }
             return ParentData(data).permits
         }
     }
 
-    private func setAside(
-        _ stored: Int, _ entrance: QueueEntrance, _ patience: Patience
+    private func reserveExcess(
+        _ stored: Int, _ queue: QueueEntrance, _ retry: Patience
     ) async throws(LockError) -> PermitReserve? {
-        let reserve = try await patience.ask(about: entrance.path) { () async throws(ZooKeeperError) in
+        let reserve = try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
-                stored - permits, of: stored, at: entrance.path, acl: entrance.configuration.acl, entrance.client)
+                stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
         state.withLock { if $0.stored == stored { $0.reserve = reserve } }
         return reserve
     }
 
     private func isCovered(
-        _ lease: Lease, by reserve: PermitReserve?, _ entrance: QueueEntrance, _ patience: Patience
+        _ lease: Lease, by reserve: PermitReserve?, _ queue: QueueEntrance, _ retry: Patience
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            let isThere = try await patience.ask(about: entrance.path) { () async throws(ZooKeeperError) in
-                try await reserve.isThere(at: entrance.path, entrance.client)
+            let exists = try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
+                try await reserve.isThere(at: queue.path, queue.client)
             }
-            return isThere && lease.isHeld
+            return exists && lease.isHeld
         } catch {
-            // The caller never had what was lost, and queues again.
+            // The lost lease was never returned to the caller, so rejoin the queue instead of throwing.
             if case .lost = error { return false }
             await lease.release()
             throw error

@@ -1,24 +1,23 @@
 import Locking
 public import ZooKeeper
 
-/// Rolling updates to another number of stripes.
+/// Rolling updates that change the number of stripes.
 extension StripedLock {
-    /// Creates a striped lock with `stripes` stripes that works together with programs that still name the `former`
+    /// Creates a striped lock with `stripes` stripes that can run alongside clients that still specify the previous
     /// number.
     ///
-    /// All programs lock a key by the layout that the path has, so a key belongs to the same stripe for everybody. When
-    /// the last of the old programs is gone, change the path, once:
-    /// ``ZooKeeper/ZooKeeperClient/changeStripes(of:to:acl:timeout:)``, or `zklock change --stripes 128 /shop/orders`.
-    /// From then on the new number applies, also to programs that are already running, and the next version can drop
-    /// `replacing`.
+    /// All clients use the layout stored at the path, so they map each key to the same stripe. After the last old
+    /// client has stopped, call ``ZooKeeper/ZooKeeperClient/changeStripes(of:to:acl:timeout:)`` once, or run
+    /// `zklock change --stripes 128 /shop/orders`. The new number then applies to all clients, including those that are
+    /// already running, and your next release can drop `replacing`.
     ///
     /// - Parameters:
-    ///   - path: The znode above the stripes.
+    ///   - path: The parent path of the stripes.
     ///   - stripes: The new number of stripes, up to ``maximumStripes``.
-    ///   - former: The former number of stripes.
-    ///   - client: The client in whose sessions the contenders stand.
-    ///   - options: The settings of every contender.
-    /// - Throws: What ``init(_:stripes:client:options:)`` throws.
+    ///   - former: The previous number of stripes.
+    ///   - client: The client whose session owns the contenders' znodes.
+    ///   - options: The options that apply to every contender.
+    /// - Throws: The same errors as ``init(_:stripes:client:options:)``.
     public init(
         _ path: NodePath, stripes: Int, replacing former: Int, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
@@ -28,24 +27,23 @@ extension StripedLock {
     }
 }
 
-/// Tracks which of two layouts applies: the path's, as far as it is known. A contender that enters by the other one is
-/// refused, and told the right one.
+/// Tracks which of two layouts the path was last known to store. An attempt that uses the wrong layout fails with an
+/// error that reports the correct one.
 final class StripeTransition: Sendable {
     private let layouts: [StripeLayout]
     private let stored: Locked<StripeLayout>
 
     init(to layout: StripeLayout, from former: StripeLayout) {
         layouts = [layout, former]
-        // The first contender creates the path, with the former layout: programs that know only that one may still
-        // come.
+        // If the path does not exist yet, create it with the previous layout, because old clients may still join.
         stored = Locked(former)
     }
 
     var current: StripeLayout { stored.withLock { $0 } }
 
-    /// Takes note of the layout that the path has, after an attempt to enter by the layout `tried`.
+    /// Records the layout that was found at the path during an attempt with the layout `tried`.
     ///
-    /// - Returns: Whether to try again, by the layout `found`.
+    /// - Returns: Whether to retry with the layout `found`.
     func learn(_ found: StripeLayout?, after tried: StripeLayout) -> Bool {
         guard let found, found != tried, layouts.contains(found) else { return false }
         stored.withLock { $0 = found }
@@ -54,8 +52,8 @@ final class StripeTransition: Sendable {
 }
 
 extension ZooKeeperClient {
-    /// Returns a striped lock with `stripes` stripes at `path` that works together with programs that still name the
-    /// `former` number; see ``StripedLock/init(_:stripes:replacing:client:options:)``.
+    /// Returns a striped lock with `stripes` stripes at `path` that can run alongside clients that still specify the
+    /// previous number. See ``StripedLock/init(_:stripes:replacing:client:options:)``.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`.
     public func stripedLock(

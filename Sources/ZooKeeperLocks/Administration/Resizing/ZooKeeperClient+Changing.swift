@@ -2,11 +2,11 @@ public import ZooKeeper
 
 /// Changes the number of permits or stripes of a path that is in use.
 ///
-/// In a rolling update, old programs know only the former number, and new ones name both
-/// (``DistributedSemaphore/init(_:permits:replacing:client:options:)``,
-/// ``StripedLock/init(_:stripes:replacing:client:options:)``). All of them count by the former number as long as the
-/// path has it. When the last of the old programs is gone, change the path with one of these methods, once. From then
-/// on, programs that name only the former number are refused.
+/// During a rolling update, old clients specify only the previous number, while new clients pass both numbers to
+/// ``DistributedSemaphore/init(_:permits:replacing:client:options:)`` or
+/// ``StripedLock/init(_:stripes:replacing:client:options:)``. All clients use the previous number for as long as the
+/// path stores it. After the last old client has stopped, call one of these methods once. From then on, clients that
+/// specify only the previous number are rejected.
 extension ZooKeeperClient {
     /// Changes the number of permits of the semaphore at `path`.
     ///
@@ -14,49 +14,51 @@ extension ZooKeeperClient {
     /// try await client.changePermits(of: "/shop/exports", to: 9)
     /// ```
     ///
-    /// This waits like a contender that wants all permits, until every contender ahead is gone. Contenders behind it
-    /// wait a moment longer than usual, and then enter the queue again, in any order. Nobody ever holds permits counted
-    /// by the former number while somebody else holds permits counted by the new one.
+    /// The call joins the queue as a request for all permits, and waits until every earlier contender has left. Later
+    /// contenders are delayed briefly and then rejoin the queue in an unspecified order. Permits granted under the
+    /// previous number are never held at the same time as permits granted under the new one.
     ///
-    /// The servers never remove a path whose number was changed. Delete it when it is not needed any more. A path that
-    /// does not exist is created.
+    /// The changed path is persistent, so the servers never delete it automatically. Delete it when you no longer need
+    /// it. If the path does not exist, it is created.
     ///
     /// - Parameters:
-    ///   - path: The znode of the semaphore.
+    ///   - path: The path of the semaphore.
     ///   - permits: The new number of permits.
-    ///   - acl: The rights on the path, if it is created. An existing path keeps its rights.
-    ///   - timeout: The longest time to wait in all; `nil` for no limit.
-    /// - Throws: ``LockError/permitsDisagree(_:expected:found:)`` if the path does not belong to a semaphore;
-    ///   ``LockError/timedOut(_:ahead:holder:)``, ``LockError/cancelled(_:)`` or ``LockError/lost(_:_:token:)``, after
-    ///   which nothing has changed; ``LockError/session(_:)`` if ZooKeeper refuses. The rights to create and delete are
-    ///   needed on the path's parent, too. If `ZooKeeperError.outcomeIsUnknown` is set, call the method again.
+    ///   - acl: The ACL for the path if it has to be created. An existing path keeps its ACL.
+    ///   - timeout: The maximum total time to wait, or `nil` for no limit.
+    /// - Throws: ``LockError/permitsDisagree(_:expected:found:)`` if the path is not a semaphore. After
+    ///   ``LockError/timedOut(_:ahead:holder:)``, ``LockError/cancelled(_:)`` or ``LockError/lost(_:_:token:)``, the
+    ///   path is unchanged. Throws ``LockError/session(_:)`` if ZooKeeper rejects a request. In particular, the client
+    ///   also needs the `create` and `delete` permissions on the path's parent. If `ZooKeeperError.outcomeIsUnknown` is
+    ///   set, call this method again.
     public func changePermits(
         of path: String, to permits: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
         let begin = ContinuousClock.now
-        let patience = Patience(timeout)
-        let semaphore = try checked { () throws(ZooKeeperError) in
-            try self.semaphore(path, permits: permits, options: Self.changing(acl, "changes to \(permits) permits"))
+        let retry = Patience(timeout)
+        let semaphore = try wrappingErrors { () throws(ZooKeeperError) in
+            try self.semaphore(
+                path, permits: permits, options: Self.resizeOptions(acl, "resizing to \(permits) permits"))
         }
         let data = ParentData.semaphore(permits)
-        while let old = try await stored(semaphore.path, orCreate: data, acl, patience) {
+        while let old = try await storedData(semaphore.path, orCreate: data, acl, retry) {
             guard let found = ParentData(old).permits else {
                 throw .permitsDisagree(semaphore.path, expected: permits, found: nil)
             }
-            // An abandoned update may have set permits aside. Replacing the path gives them back.
-            if found == permits, try await !hasReserve(semaphore.path, patience) { return }
-            let entrance = try checked { () throws(ZooKeeperError) in
+            // An abandoned update may have left permits reserved. If so, replace the path to free them.
+            if found == permits, try await !hasReserve(semaphore.path, retry) { return }
+            let queue = try wrappingErrors { () throws(ZooKeeperError) in
                 try QueueEntrance(
                     semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options),
                     policy: .whole(of: found),
                     operation: "semaphore")
             }
             do throws(LockError) {
-                let lease = try await entrance.acquire(
+                let lease = try await queue.acquire(
                     timeout: timeout?.rest(since: begin), onPosition: nil, file: #fileID, line: #line)
                 return try await replace(semaphore.path, data, lease, within: timeout?.rest(since: begin))
             } catch {
-                // Somebody else has changed the number in the meantime.
+                // Retry if another client changed the number in the meantime.
                 guard case .permitsDisagree(_, _, _?) = error else { throw error }
             }
         }
@@ -64,38 +66,39 @@ extension ZooKeeperClient {
 
     /// Changes the number of stripes of the striped lock at `path`.
     ///
-    /// This takes the lock on `path` itself, and then all existing stripes, like a contender that needs a key of each.
-    /// Otherwise it works like ``changePermits(of:to:acl:timeout:)``: nobody ever holds a key by the former layout
-    /// while somebody else holds a key by the new one.
+    /// The call acquires the lock on `path` itself and then all existing stripes. Otherwise, it behaves like
+    /// ``changePermits(of:to:acl:timeout:)``. Keys locked under the previous layout are never held at the same time as
+    /// keys locked under the new one.
     ///
-    /// - Throws: What ``changePermits(of:to:acl:timeout:)`` throws, but
-    ///   ``LockError/stripesDisagree(_:expected:found:)`` if the path does not belong to a striped lock.
-    ///   ``LockError/session(_:)`` with `invalidArgument` also if the path has more than ``MultiLock/maximumPaths``
-    ///   stripes: delete such a path when nobody uses it.
+    /// - Throws: The same errors as ``changePermits(of:to:acl:timeout:)``, except that a path that is not a striped
+    ///   lock causes ``LockError/stripesDisagree(_:expected:found:)``. Also throws ``LockError/session(_:)`` with
+    ///   `invalidArgument` if the path has more than ``MultiLock/maximumPaths`` stripes. To resize such a path, delete
+    ///   it while it is not in use.
     public func changeStripes(
         of path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
         let begin = ContinuousClock.now
-        let patience = Patience(timeout)
-        let options = Self.changing(acl, "changes to \(stripes) stripes")
-        let lock = try checked { () throws(ZooKeeperError) in
+        let retry = Patience(timeout)
+        let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
+        let lock = try wrappingErrors { () throws(ZooKeeperError) in
             try stripedLock(path, stripes: stripes, options: options)
         }
-        while let old = try await stored(lock.path, orCreate: lock.layout.data, acl, patience) {
+        while let old = try await storedData(lock.path, orCreate: lock.layout.data, acl, retry) {
             guard let found = StripeLayout(old) else {
                 throw .stripesDisagree(lock.path, expected: lock.layout, found: nil)
             }
             if found == lock.layout { return }
-            // New stripes get the access rights of the path.
+            // New stripes inherit the path's ACL.
             var options = options
-            options.acl = try await rights(on: lock.path, patience) ?? acl
-            let all = try checked { [options] () throws(ZooKeeperError) in
+            options.acl = try await currentACL(of: lock.path, retry) ?? acl
+            let all = try wrappingErrors { [options] () throws(ZooKeeperError) in
                 try MultiLock(
                     (0..<found.count).map { found.path(ofStripe: $0, at: lock.path) }, stripes: (lock.path, found),
                     client: self, options: options, operation: "change of stripes")
             }
-            // The path comes first, since its holder may still ask for a key.
-            let pathLease = try await checked { [options] () throws(ZooKeeperError) in
+            // Lock the parent path before the stripes. Its current holder may still acquire a stripe, so the opposite
+            // order could deadlock.
+            let pathLease = try await wrappingErrors { [options] () throws(ZooKeeperError) in
                 try QueueEntrance(
                     lock.path, client: self, configuration: QueueConfiguration(options), policy: .exclusive,
                     parentData: old,
@@ -116,7 +119,7 @@ extension ZooKeeperClient {
         _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, within timeout: Duration?
     ) async throws(LockError) {
         do throws(LockError) {
-            // A timeout of zero does not limit the wait for the servers.
+            // A timeout of zero means "do not wait for other contenders", so allow the request timeout for the server.
             let limit = timeout == .zero ? configuration.requestTimeout : timeout
             try await PathReplacement(path: path, client: self, data: data, lease: lease, pathLease: pathLease)
                 .run(by: limit.map { .now + $0.bounded })
@@ -127,9 +130,9 @@ extension ZooKeeperClient {
         await lease.release()
     }
 
-    /// Returns the rights on the path; `nil` if the path is gone.
-    private func rights(on path: NodePath, _ patience: Patience) async throws(LockError) -> [ACL]? {
-        try await patience.ask(about: path) { () async throws(ZooKeeperError) -> [ACL]? in
+    /// Returns the path's ACL, or `nil` if the path has been deleted.
+    private func currentACL(of path: NodePath, _ retry: Patience) async throws(LockError) -> [ACL]? {
+        try await retry.ask(about: path) { () async throws(ZooKeeperError) -> [ACL]? in
             do throws(ZooKeeperError) {
                 let acl = try await acl(of: path).acl
                 try acl.checkHashes(of: path)
@@ -141,18 +144,19 @@ extension ZooKeeperClient {
         }
     }
 
-    private func hasReserve(_ path: NodePath, _ patience: Patience) async throws(LockError) -> Bool {
-        try await patience.ask(about: path) { () async throws(ZooKeeperError) in
+    private func hasReserve(_ path: NodePath, _ retry: Patience) async throws(LockError) -> Bool {
+        try await retry.ask(about: path) { () async throws(ZooKeeperError) in
             PermitReserve(try await childrenIfExists(path) ?? []).permits > 0
         }
     }
 
-    /// Returns the data of the path; `nil` if it is from this call, so that there is nothing to change. A path without
-    /// data was made as somebody's parent, or by hand.
-    private func stored(
-        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ patience: Patience
+    /// Returns the path's data. If the path is missing or empty, initializes it with `data` and returns `nil`, because
+    /// there is nothing left to change. A path can be empty if it was created manually or as the parent of another
+    /// znode.
+    private func storedData(
+        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ retry: Patience
     ) async throws(LockError) -> [UInt8]? {
-        try await patience.ask(about: path) { () async throws(ZooKeeperError) in
+        try await retry.ask(about: path) { () async throws(ZooKeeperError) in
             while true {
                 if let (found, stat) = try await getIfExists(path) {
                     guard found.isEmpty else { return found }
@@ -172,8 +176,8 @@ extension ZooKeeperClient {
     /// Creates the path of a queue if it is missing.
     ///
     /// - Returns: Whether it was missing.
-    /// - Throws: `ZooKeeperError`: `invalidACL` if these rights let nobody enter the queue, or what any request may
-    ///   throw.
+    /// - Throws: `ZooKeeperError` with the code `invalidACL` if `acl` would prevent every client from joining the
+    ///   queue, or one of the errors common to all requests.
     @discardableResult
     func createQueue(
         _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL]
@@ -182,7 +186,7 @@ extension ZooKeeperClient {
         return try await createIfMissing(path, data: data, mode: mode, acl: acl)
     }
 
-    private func checked<R>(_ body: () throws(ZooKeeperError) -> R) throws(LockError) -> R {
+    private func wrappingErrors<R>(_ body: () throws(ZooKeeperError) -> R) throws(LockError) -> R {
         do throws(ZooKeeperError) {
             return try body()
         } catch {
@@ -190,7 +194,7 @@ extension ZooKeeperClient {
         }
     }
 
-    private static func changing(_ acl: [ACL], _ label: String) -> DistributedLock.Options {
+    private static func resizeOptions(_ acl: [ACL], _ label: String) -> DistributedLock.Options {
         var options = DistributedLock.Options()
         options.acl = acl
         options.label = label

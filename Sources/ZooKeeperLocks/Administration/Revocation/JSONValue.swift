@@ -1,4 +1,4 @@
-/// Any JSON value. It preserves the fields of a record that this version does not know.
+/// An arbitrary JSON value, used to preserve unknown fields when rewriting a record.
 enum JSONValue: Hashable, Sendable, Codable {
     case null
     case boolean(Bool)

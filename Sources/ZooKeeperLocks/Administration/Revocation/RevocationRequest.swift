@@ -12,27 +12,27 @@ import Glibc
 import Darwin
 #endif
 
-/// A request to give up a lock, written into the znode of the contender that is asked, beside its ``Owner`` record.
+/// A request that a contender release its lock. It is stored in the contender's znode, alongside the ``Owner`` record.
 ///
-/// The holder is told (``LeaseEvent/revocationRequested(_:)``, ``Lease/revocation``) and decides what to do: it may end
-/// its work in its own time, or ignore the request. ``DistributedLock/break(token:after:)`` does not ask.
+/// The holder is notified through ``LeaseEvent/revocationRequested(_:)`` and ``Lease/revocation``. It can finish its
+/// work first, or ignore the request. To release a lock forcibly, use ``DistributedLock/break(token:after:)``.
 ///
-/// Apache Curator's `Revoker` writes `__REVOKE__` instead, over whatever was there. Such a request is understood, too,
-/// but has no details.
+/// Apache Curator's `Revoker` overwrites the znode's data with `__REVOKE__` instead. This library recognizes such a
+/// request too, but all of its properties are `nil`.
 public struct RevocationRequest: Hashable, Sendable, Codable {
-    /// The host of the process that asks.
+    /// The host name of the requesting process.
     public var host: String?
-    /// The number of that process.
+    /// The ID of the requesting process.
     public var pid: Int32?
-    /// The reason, for people; at most ``maximumReasonLength`` bytes.
+    /// A human-readable reason of at most ``maximumReasonLength`` bytes.
     public var reason: String?
-    /// When the request was made, by the clock of the process that asks, in milliseconds since 1970.
+    /// When the request was made, in milliseconds since 1970 according to the requesting process's clock.
     public var requested: Int64?
 
-    /// The longest reason, in UTF-8 bytes.
+    /// The maximum length of a reason, in UTF-8 bytes.
     public static let maximumReasonLength = 1024
 
-    /// Creates a request. ``DistributedLock/revoke(token:reason:)`` does so, and delivers it.
+    /// Creates a request without sending it. To send one, use ``DistributedLock/revoke(token:reason:)``.
     public init(host: String? = nil, pid: Int32? = nil, reason: String? = nil, requested: Int64? = nil) {
         self.host = host
         self.pid = pid
@@ -40,10 +40,10 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
         self.requested = requested
     }
 
-    /// The data that Curator writes as a request.
+    /// The data that Curator writes to request revocation.
     static let curatorsMark = [UInt8]("__REVOKE__".utf8)
 
-    /// Reads the request in a contender's data; `nil` if there is none.
+    /// Parses the request in a contender's data. Returns `nil` if there is none.
     init?(contendersData data: [UInt8]) {
         if data == Self.curatorsMark {
             self.init()
@@ -54,20 +54,20 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
         }
     }
 
-    /// Returns a request that this process makes at this moment.
+    /// Returns a request from this process, with the current time.
     static func current(reason: String?) -> RevocationRequest {
-        let here = Owner.current(label: nil)
-        return RevocationRequest(host: here.host, pid: here.pid, reason: reason, requested: here.entered)
+        let owner = Owner.current(label: nil)
+        return RevocationRequest(host: owner.host, pid: owner.pid, reason: reason, requested: owner.entered)
     }
 
-    /// Returns a contender's data with this request added. The contender's record is kept, including fields that this
-    /// version does not know. An older request is replaced.
+    /// Returns a contender's data with this request added, replacing any earlier request. The rest of the record is
+    /// preserved, including unknown fields.
     ///
-    /// - Returns: `nil` for a contender that would not notice: its library does not know such requests, or the
-    ///   contender has not asked to be told.
+    /// - Returns: `nil` if the contender would not notice the request, because its library does not support revocation
+    ///   or it has not opted in.
     func added(to data: [UInt8], of naming: QueueEntry.Naming) -> [UInt8]? {
-        // Curator's contenders have empty data if, and only if, they were made revocable. Those of kazoo and
-        // go-zookeeper may have empty data, too, but never look at it.
+        // A Curator contender has empty data if and only if it was made revocable. Contenders from kazoo and
+        // go-zookeeper can also have empty data, but they never read it.
         if data == Self.curatorsMark || data.isEmpty && naming == .curator { return Self.curatorsMark }
         guard Owner(data) != nil, var record = try? JSONDecoder().decode([String: JSONValue].self, from: Data(data))
         else { return nil }
@@ -83,9 +83,9 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
 }
 
 extension RevocationRequest: CustomStringConvertible {
-    /// Who asks, and why, safe for terminals and logs.
+    /// The requester and the reason, sanitized for terminals and logs.
     public var description: String {
-        let asker = host.map { "by \($0)" + (pid.map { ":\($0)" } ?? "") } ?? "by somebody"
-        return (asker + (reason.map { ": \($0)" } ?? "")).plain
+        let requester = host.map { "by \($0)" + (pid.map { ":\($0)" } ?? "") } ?? "by an unknown client"
+        return (requester + (reason.map { ": \($0)" } ?? "")).plain
     }
 }

@@ -1,58 +1,57 @@
 public import ZooKeeper
 
-/// Asking a contender to give up its lock, and taking the lock away.
+/// Revoking and breaking locks.
 ///
-/// Both methods take an entry that was read from the queue (``ZooKeeper/ZooKeeperClient/queue(of:)``), work with every
-/// recipe, and touch only that contender. The names of znodes are never reused, and the token is compared as well.
+/// Both methods take an entry from ``ZooKeeper/ZooKeeperClient/queue(of:)`` and work with every recipe. They can affect
+/// only that contender, because znode names are never reused and the token is also checked.
 extension ZooKeeperClient {
-    /// Asks a contender to give up its lock, by writing a ``RevocationRequest`` into its znode, beside its record.
+    /// Asks a contender to release its lock, by adding a ``RevocationRequest`` to the record in its znode.
     ///
-    /// This method returns as soon as the request is written, whether or not the contender has noticed it. A contender
-    /// that still waits is told when it holds the lock. Asking again replaces the request, and the contender is told
-    /// again. The rights `read` and `write` are needed on the contender's znode.
+    /// This method returns as soon as the request is written, whether or not the contender has noticed it. A waiter is
+    /// notified when it acquires the lock. A second request replaces the first and notifies the contender again. The
+    /// client needs the `read` and `write` permissions on the contender's znode.
     ///
     /// - Parameters:
-    ///   - entry: The contender, as it was read from the queue.
-    ///   - reason: The reason, for people; at most ``RevocationRequest/maximumReasonLength`` bytes.
-    /// - Returns: Whether the contender was still there to be asked.
-    /// - Throws: ``LockError/notRevocable(_:_:)`` if the contender's library would not tell it (kazoo, go-zookeeper, a
-    ///   Curator lock that was not made revocable); ``LockError/session(_:)`` if ZooKeeper refuses;
-    ///   ``LockError/cancelled(_:)``.
+    ///   - entry: The contender, as read from the queue.
+    ///   - reason: A human-readable reason of at most ``RevocationRequest/maximumReasonLength`` bytes.
+    /// - Returns: Whether the contender was still in the queue.
+    /// - Throws: ``LockError/notRevocable(_:_:)`` if the contender cannot receive the request, which is the case for
+    ///   kazoo, go-zookeeper and Curator locks that were not made revocable. Throws ``LockError/session(_:)`` if
+    ///   ZooKeeper rejects a request, or ``LockError/cancelled(_:)``.
     @discardableResult
     public func revoke(_ entry: QueueEntry, reason: String? = nil) async throws(LockError) -> Bool {
         guard reason?.utf8.count ?? 0 <= RevocationRequest.maximumReasonLength else {
             throw .session(
                 ZooKeeperError(
                     .dataTooLarge, operation: "revoke", path: entry.node,
-                    detail: "the reason has more than \(RevocationRequest.maximumReasonLength) bytes: shorten it"))
+                    detail: "the reason exceeds the limit of \(RevocationRequest.maximumReasonLength) bytes"))
         }
         let request = RevocationRequest.current(reason: reason)
-        return try await steadily(entry) { () async throws(ZooKeeperError) in
-            guard let (data, stat) = try await dataIfThere(of: entry) else { return .success(false) }
-            // The request was written by an earlier attempt, whose answer was lost.
+        return try await withRetries(entry) { () async throws(ZooKeeperError) in
+            guard let (data, stat) = try await dataIfExists(of: entry) else { return .success(false) }
+            // An earlier attempt wrote the request, but its response was lost.
             if RevocationRequest(contendersData: data) == request { return .success(true) }
-            guard let asked = request.added(to: data, of: entry.naming) else {
+            guard let updated = request.added(to: data, of: entry.naming) else {
                 return .failure(.notRevocable(entry.lock, Holder(entry)))
             }
-            // The version is compared, so neither another request nor anything that the contender itself writes is
-            // lost.
-            try await set(entry.node, data: asked, version: stat.version)
+            // Check the version to avoid overwriting another request or a write by the contender itself.
+            try await set(entry.node, data: updated, version: stat.version)
             return .success(true)
         }
     }
 
-    /// Takes the lock, or the place in its queue, away from a contender by deleting its znode.
+    /// Forcibly removes a holder or waiter from the queue by deleting its znode.
     ///
-    /// The holder is told (``LossReason/nodeDeleted``), but the next one may be granted the lock before that, so have
-    /// what the lock protects refuse old tokens. The right `delete` is needed on the lock's path, and no right on the
-    /// contender's znode.
+    /// A holder is notified with ``LossReason/nodeDeleted``, but the next contender can be granted the lock before that
+    /// happens. The protected resource should therefore reject stale fencing tokens. The client needs the `delete`
+    /// permission on the lock's path, but no permissions on the contender's znode.
     ///
-    /// - Returns: Whether the contender was still there to be deleted.
-    /// - Throws: ``LockError/session(_:)`` if ZooKeeper refuses; ``LockError/cancelled(_:)``.
+    /// - Returns: Whether the contender was still in the queue.
+    /// - Throws: ``LockError/session(_:)`` if ZooKeeper rejects a request, or ``LockError/cancelled(_:)``.
     @discardableResult
     public func `break`(_ entry: QueueEntry) async throws(LockError) -> Bool {
         var mayHaveDeleted = false
-        return try await steadily(entry) { () async throws(ZooKeeperError) in
+        return try await withRetries(entry) { () async throws(ZooKeeperError) in
             let version: Int32?
             do throws(ZooKeeperError) {
                 guard let stat = try await exists(entry.node), stat.czxid == entry.fencingToken.rawValue else {
@@ -60,13 +59,13 @@ extension ZooKeeperClient {
                 }
                 version = stat.version
             } catch  where error.code == .notAuthorized {
-                // Newer servers reveal nothing about a znode that may not be read. Its name is enough: names are never
-                // reused.
+                // Newer servers hide the `Stat` of an unreadable znode. The name alone identifies the contender,
+                // because names are never reused.
                 version = nil
             }
             do throws(ZooKeeperError) {
-                // The version is compared. If a request was written in between, the next attempt deletes the new
-                // version.
+                // If a revocation request changed the version after the read, this fails and the next attempt deletes
+                // the new version.
                 try await delete(entry.node, version: version)
                 return .success(true)
             } catch {
@@ -76,9 +75,9 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Waits until a contender is gone.
+    /// Waits until a contender's znode is deleted.
     ///
-    /// - Returns: Whether it went within `limit`; also `false` if the calling task is cancelled.
+    /// - Returns: `true` if it was deleted within `limit`, or `false` on timeout or cancellation.
     package func isGone(_ entry: QueueEntry, within limit: Duration) async -> Bool {
         let wait = Task {
             do {
@@ -86,9 +85,10 @@ extension ZooKeeperClient {
                     return true
                 }
             } catch {
-                // The servers do not tell this client when the znode goes, but they do when the list changes.
+                // The server does not report the deletion of an unreadable znode, so watch the parent's children
+                // instead.
                 guard (error as? ZooKeeperError)?.code == .notAuthorized else { throw error }
-                return try await isUnlisted(entry)
+                return try await waitUntilUnlisted(entry)
             }
             return false
         }
@@ -101,8 +101,8 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Waits until a contender is gone from the list of its queue.
-    private func isUnlisted(_ entry: QueueEntry) async throws(ZooKeeperError) -> Bool {
+    /// Waits until a contender no longer appears among the children of the lock's path.
+    private func waitUntilUnlisted(_ entry: QueueEntry) async throws(ZooKeeperError) -> Bool {
         do throws(ZooKeeperError) {
             for try await names in childrenChanges(of: entry.lock) where !names.contains(String(entry.node.name)) {
                 return true
@@ -114,7 +114,7 @@ extension ZooKeeperClient {
         return false
     }
 
-    private func dataIfThere(of entry: QueueEntry) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
+    private func dataIfExists(of entry: QueueEntry) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
         do throws(ZooKeeperError) {
             let (data, stat) = try await get(entry.node)
             return stat.czxid == entry.fencingToken.rawValue ? (data, stat) : nil
@@ -124,22 +124,22 @@ extension ZooKeeperClient {
         }
     }
 
-    /// Tries again if another change of the znode came first, or if an answer was lost.
-    private func steadily(
+    /// Runs `attempt`, and retries it after a conflicting change to the znode or a lost response.
+    private func withRetries(
         _ entry: QueueEntry, _ attempt: () async throws(ZooKeeperError) -> Result<Bool, LockError>
     ) async throws(LockError) -> Bool {
-        var (overtaken, lost) = (0, 0)
+        var (conflicts, lost) = (0, 0)
         while true {
             let result: Result<Bool, LockError>
             do throws(ZooKeeperError) {
                 result = try await attempt()
             } catch {
                 switch error.code {
-                case .badVersion, .noNode: overtaken += 1
+                case .badVersion, .noNode: conflicts += 1
                 case .connectionLost, .sessionExpired: lost += 1
                 default: lost += error.outcomeIsUnknown ? 1 : 3
                 }
-                guard overtaken < 10, lost < 3, error.code != .cancelled else { throw LockError(error, entry.lock) }
+                guard conflicts < 10, lost < 3, error.code != .cancelled else { throw LockError(error, entry.lock) }
                 continue
             }
             return try result.get()
@@ -148,6 +148,6 @@ extension ZooKeeperClient {
 }
 
 extension QueueEntry {
-    /// The path of the lock that the contender queues for.
+    /// The path of the contender's lock.
     var lock: NodePath { node.parent ?? .root }
 }

@@ -2,17 +2,18 @@ import Locking
 import ZooKeeper
 
 extension BatchClaim {
-    /// Claims up to `count` of `items`, and runs `body` with those that were obtained, even if there are none.
+    /// Claims up to `count` of `items` and runs `body` with the batch, even if it is empty.
     ///
-    /// The body runs on the caller's actor, in a task of its own. The task is cancelled when the batch is lost. If the
-    /// batch is lost before the body begins, the body is not run.
+    /// The body runs on the caller's actor, in its own task, which is cancelled if the batch is lost. If the batch is
+    /// lost before the body starts, the body is not run.
     ///
-    /// Items that the body has not released are released when it has ended. If the body returned, the items that it
-    /// still held are released cleanly. The next owners of all others are told that this one did not finish.
+    /// When the body finishes, this method releases any remaining items. If `body` returns normally, the items that it
+    /// still holds are released as finished. Any other unreleased item is recorded as unfinished, which its next owner
+    /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``.
     ///
-    /// - Throws: What ``claim(_:upTo:timeout:file:line:)`` throws; what `body` throws; ``LockError/lost(_:_:token:)``
-    ///   for an item that was lost with the batch, unless the body ended with an error of its own. A
-    ///   `CancellationError` does not count as one.
+    /// - Throws: Any error thrown by ``claim(_:upTo:timeout:file:line:)`` or by `body`. If the batch is lost, throws
+    ///   ``LockError/lost(_:_:token:)`` for one of the lost items, unless the body threw an error other than
+    ///   `CancellationError`.
     public func withBatch<R>(
         of items: [String],
         upTo count: Int,

@@ -1,30 +1,29 @@
 public import ZooKeeper
 
 extension BatchClaim {
-    /// The current owner of an item, or its last one.
+    /// The current or most recent claim on an item.
     public struct Entry: Hashable, Sendable, Identifiable {
         /// The name of the item.
         public var id: String
-        /// The owner's record, if it is one of this library.
+        /// The owner's record, if it was written by this library.
         public var owner: Owner?
-        /// Whether the owner holds the item. `false` if it is gone without having released the item cleanly, and nobody
-        /// has claimed the item since.
+        /// Whether the owner still holds the item. This is `false` if the owner's claim ended without a clean release
+        /// and no other worker has claimed the item since.
         public var isHeld: Bool
-        /// The number of this owner's attempt; see ``ClaimedItem/attempt``.
+        /// The attempt number of this claim. See ``ClaimedItem/attempt``.
         public var attempt: Int
-        /// The token of the owner's claim.
+        /// The fencing token of this claim.
         public var fencingToken: FencingToken
-        /// When the item was claimed, by the servers' clock, in milliseconds since 1970.
+        /// When the item was claimed, in milliseconds since 1970 according to the server's clock.
         public var since: Int64
     }
 
-    /// The number of records that are read at the same time.
-    private static let width = 64
+    /// The maximum number of records to read concurrently.
+    private static let maximumConcurrentReads = 64
 
-    /// Returns the items that somebody holds, and those that their last owner did not release cleanly, sorted
-    /// by name. Other items are not in the list.
+    /// Returns the items that are currently held or were not released cleanly, sorted by name.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized`, or what any request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized`, or one of the errors common to all requests.
     public func entries() async throws(ZooKeeperError) -> [Entry] {
         var names: [String]
         do throws(ZooKeeperError) {
@@ -35,22 +34,23 @@ extension BatchClaim {
         }
         names.sort()
         var entries: [Entry] = []
-        var rest = names[...]
-        while !rest.isEmpty {
-            for result in await results(rest.prefix(Self.width)) {
+        var remaining = names[...]
+        while !remaining.isEmpty {
+            for result in await results(remaining.prefix(Self.maximumConcurrentReads)) {
                 if let entry = try result.entry.get() { entries.append(entry) }
             }
-            rest = rest.dropFirst(Self.width)
+            remaining = remaining.dropFirst(Self.maximumConcurrentReads)
         }
         return entries
     }
 
-    /// Returns the owner of `item`, or its last one; `nil` if the item is free and its last owner released it cleanly.
+    /// Returns the current or most recent claim on `item`. Returns `nil` if the item is free and has no unfinished
+    /// attempt.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized`, `invalidArgument` for a name that no item can have, or what any
-    ///   request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if `item` is not a valid name,
+    ///   or one of the errors common to all requests.
     public func entry(for item: ClaimedItem.ID) async throws(ZooKeeperError) -> Entry? {
-        try check(item)
+        try validate(item)
         do throws(ZooKeeperError) {
             let (data, stat) = try await client.get(ClaimPaths.records(path).appending(unchecked: item))
             return Entry(
@@ -62,16 +62,17 @@ extension BatchClaim {
         }
     }
 
-    /// Deletes the record of earlier attempts at an item that nobody holds. Use it if the item is known to be finished
-    /// although its owner ended before releasing it, or if the item is abandoned. Otherwise the record stays until
-    /// somebody claims and releases the item.
+    /// Deletes the record of earlier attempts for an item that is not currently held.
     ///
-    /// - Returns: `false` if somebody holds the item.
-    /// - Throws: `ZooKeeperError`: `notAuthorized`, `invalidArgument` for a name that no item can have or for data of
-    ///   another program, or what any request may throw.
+    /// Use this method if you have abandoned the item, or know that its owner finished the work but exited before
+    /// releasing it. Otherwise, the record remains until a worker claims the item and releases it cleanly.
+    ///
+    /// - Returns: `false` if a worker holds the item.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if `item` is not a valid name
+    ///   or its record contains another application's data, or one of the errors common to all requests.
     @discardableResult
     public func forget(_ item: ClaimedItem.ID) async throws(ZooKeeperError) -> Bool {
-        try check(item)
+        try validate(item)
         let record = ClaimPaths.records(path).appending(unchecked: item)
         do throws(ZooKeeperError) {
             try await client.delete(record, version: try await version(of: record))
@@ -79,21 +80,22 @@ extension BatchClaim {
         } catch {
             switch error.code {
             case .noNode: return true
-            // The mark of an owner is there, or was a moment ago.
+            // An owner's marker exists, or existed a moment ago.
             case .notEmpty, .badVersion: return false
             default: throw error
             }
         }
     }
 
-    /// Returns the version of a record; `nil` if it may not be read, although it may perhaps be deleted.
+    /// Returns the record's version, or `nil` if the client cannot read it. The client may still be allowed to delete
+    /// it.
     private func version(of record: NodePath) async throws(ZooKeeperError) -> Int32? {
         do throws(ZooKeeperError) {
             let (data, stat) = try await client.get(record)
             guard data.isEmpty || Owner(data) != nil else {
                 throw ZooKeeperError(
                     .invalidArgument, operation: "batch claim", path: record,
-                    detail: "this znode has data of another program, and is not deleted")
+                    detail: "the znode contains another application's data and was not deleted")
             }
             return stat.version
         } catch {
@@ -102,26 +104,26 @@ extension BatchClaim {
         }
     }
 
-    private func check(_ item: String) throws(ZooKeeperError) {
-        guard let flaw = Self.flaw(item) else { return }
-        throw ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: flaw)
+    private func validate(_ item: String) throws(ZooKeeperError) {
+        guard let problem = Self.flaw(item) else { return }
+        throw ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: problem)
     }
 
-    // A struct: a task group of tuples with such a result returns nothing, or garbage, in a release build (Swift
-    // 6.3.1).
-    private struct Reading: Sendable {
+    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
+    // returns nothing or corrupt values.
+    private struct ReadResult: Sendable {
         var index: Int
         var entry: Result<Entry?, ZooKeeperError>
     }
 
-    private func results(_ names: ArraySlice<String>) async -> [Reading] {
-        await withTaskGroup(of: Reading.self) { group in
+    private func results(_ names: ArraySlice<String>) async -> [ReadResult] {
+        await withTaskGroup(of: ReadResult.self) { group in
             for (index, name) in names.enumerated() {
                 group.addTask {
                     do throws(ZooKeeperError) {
-                        return Reading(index: index, entry: .success(try await entry(for: name)))
+                        return ReadResult(index: index, entry: .success(try await entry(for: name)))
                     } catch {
-                        return Reading(index: index, entry: .failure(error))
+                        return ReadResult(index: index, entry: .failure(error))
                     }
                 }
             }

@@ -1,7 +1,7 @@
 public import ZooKeeper
 
-/// Hands out batches of items, such as rows or jobs, to workers in any number of processes. No two workers hold the
-/// same item at the same time.
+/// Distributes batches of items, such as rows or jobs, among workers in any number of processes. Each item has at most
+/// one owner at a time.
 ///
 /// ```swift
 /// let jobs = try client.batchClaim("/jobs/rows")
@@ -13,44 +13,46 @@ public import ZooKeeper
 /// }
 /// ```
 ///
-/// Nobody waits: items that another worker holds are skipped. If the items are free, a claim takes about one round
-/// trip, since all requests are sent back to back, and no more of them than items that are wanted.
+/// A claim never waits for other workers, and skips any item that is already held. Claiming free items takes about one
+/// round trip, because the requests are pipelined. No more requests are in flight than the number of items still
+/// needed.
 ///
-/// An item becomes free again when its owner releases it, when the owner's session ends, or, if the owner is alive but
-/// stuck, some time after ``Options/maximumHold``. Unless the item was released cleanly, the next owner learns the
-/// number of its own attempt and who had the item before (``ClaimedItem/attempt``, ``ClaimedItem/previousOwner``). An
-/// owner that is killed is counted, at whatever moment that happens.
+/// An item becomes free when its owner releases it or the owner's session ends. If the owner is alive but stuck, the
+/// item is freed shortly after ``Options/maximumHold``. Unless the item was released cleanly, the next owner can see
+/// the attempt number and the previous owner in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``. An attempt
+/// is counted no matter when its owner is killed.
 ///
-/// The claim does not know which items exist, nor which are finished. Look at an item *after* it was claimed, and write
-/// the outcome, with the token, before the item is released.
+/// This recipe does not track which items exist or which are finished. Check an item's state *after* you claim it, and
+/// write the outcome with the fencing token before you release it.
 public struct BatchClaim: Sendable {
-    /// The settings of a batch claim.
+    /// The options for a batch claim.
     public struct Options: Sendable {
-        /// A description of the owner, which others can read, at most 4096 bytes; see ``Owner/label``.
+        /// A description of the owner that other clients can read. The limit is 4096 bytes. See ``Owner/label``.
         public var label: String?
-        /// Data of the owner for others, in any format that they agree on. At most 65536 bytes, stored once for each
-        /// item.
+        /// Application-defined data that other clients can read. The limit is 65536 bytes, and a copy is stored for
+        /// each item.
         public var payload: [UInt8]?
-        /// The rights on the znodes of a claim, and on the path if it is created.
+        /// The ACL for a claim's znodes, and for the path if it has to be created.
         public var acl: [ACL] = [.open]
-        /// The longest time that a batch may be held, one second or more; `nil` for no limit. An owner that is alive
-        /// but stuck is warned when a tenth of that time is left (``ClaimEvent/holdEnds(_:)``). At the end of the time
-        /// the batch is lost. After another tenth of the time its items are given to others, whether the owner has
-        /// stopped or not.
+        /// The maximum time for which a batch may be held, or `nil` for no limit. Must be at least one second.
+        ///
+        /// At 90% of the limit, the owner receives the warning ``ClaimEvent/holdEnds(_:)``. At the limit, the batch is
+        /// lost. At 110% of the limit, its items become available to other workers, whether or not the owner has
+        /// stopped.
         public var maximumHold: Duration?
 
         /// Creates the default options.
         public init() {}
     }
 
-    /// The path below which the claims are kept.
+    /// The path under which the claims are stored.
     public let path: NodePath
-    /// The client whose session owns what is claimed.
+    /// The client whose session owns the claimed items.
     public let client: ZooKeeperClient
-    /// The settings that the batch claim was created with.
+    /// The options that the batch claim was created with.
     public let options: Options
 
-    /// The longest name of an item, in UTF-8 bytes.
+    /// The maximum length of an item's name, in UTF-8 bytes.
     public static let maximumItemLength = 512
 
     /// Creates a batch claim at `path`.
@@ -66,36 +68,38 @@ public struct BatchClaim: Sendable {
         self.options = options
     }
 
-    /// Claims up to `count` of `items`, in their order, and skips items that another owner holds.
+    /// Claims up to `count` of `items` in the order given, skipping items that another owner holds.
     ///
-    /// The claim survives lost connections. If the session expires in the meantime, the items obtained in it are lost,
-    /// and the claim begins anew in the next session, within the time that is left.
+    /// The call survives connection loss. If the session expires, the items claimed so far are lost, and the call
+    /// restarts in the next session with the remaining timeout.
+    ///
+    /// If the call throws, it first releases every item that it claimed. If the connection is lost or the server takes
+    /// more than a second, the release continues in the background instead. A failed call counts as an attempt on an
+    /// item only if an earlier owner left the item unfinished, or if the session ended during the call. If the call
+    /// restarted in a new session, its attempt in the expired session may also be counted.
     ///
     /// - Parameters:
-    ///   - items: Any number of items, each named once. An item's name is that of a znode: no slash, at most
+    ///   - items: Any number of distinct item names. Each must be a valid znode name without a slash, of at most
     ///     ``maximumItemLength`` bytes.
-    ///   - count: The largest number of items to claim, from 0 on.
-    ///   - timeout: The longest time that the claim may take in all; `nil` for the client's request timeout.
-    ///   - file: The file of the call, named in the log if the batch is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Returns: The items that were obtained, which may be none.
-    /// - Throws: ``LockError/cancelled(_:)`` if the calling task is cancelled; ``LockError/session(_:)`` with
-    ///   `invalidArgument` for invalid names, before anything is sent; ``LockError/session(_:)`` if ZooKeeper refuses,
-    ///   or does not answer in time. In each case nothing is claimed when this throws. Only if the connection is lost,
-    ///   or the server takes more than a second, does the removal go on in the background. A claim that threw counts as
-    ///   an attempt only if an earlier owner had not released the item, or if the session ended in the middle of the
-    ///   claim. If the claim went on in the next session, its own attempt in the previous one may count, too.
+    ///   - count: The maximum number of items to claim. Must not be negative.
+    ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout.
+    ///   - file: The caller's file, which is logged if the batch is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Returns: The batch of claimed items, which can be empty.
+    /// - Throws: ``LockError/cancelled(_:)`` if the calling task is cancelled, or ``LockError/session(_:)`` if
+    ///   ZooKeeper rejects a request or does not respond in time. Invalid names cause ``LockError/session(_:)`` with
+    ///   `invalidArgument` before any request is sent.
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
-        if let flaw = flaw(items, count, timeout) { throw .session(flaw) }
+        if let error = validationError(items, count, timeout) { throw .session(error) }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
         while true {
             let session = try await session(by: deadline)
             switch await claim(items, upTo: count, in: session, by: deadline, (file, line)) {
             case .success(let batch): return batch
-            // The marks and claims are gone with the session, so the items are free in the next one.
+            // The markers and claims were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:
                 continue
             case .failure(let failure): throw error(failure)
@@ -103,10 +107,10 @@ public struct BatchClaim: Sendable {
         }
     }
 
-    /// Makes one attempt, in one session. It does not run on the caller's actor, which may be busy: the longest hold
-    /// counts from the moment when the batch is confirmed.
+    /// Makes one attempt in one session. This runs off the caller's actor, which may be busy, because `maximumHold` is
+    /// measured from the moment when the batch is confirmed.
     ///
-    /// - Returns: A batch that is confirmed and kept alive. If this fails, nothing is claimed.
+    /// - Returns: A batch whose lease is confirmed and being renewed. On failure, no items remain claimed.
     @concurrent private func claim(
         _ items: [String], upTo count: Int, in session: Session, by deadline: ContinuousClock.Instant,
         _ origin: (file: String, line: Int)
@@ -126,8 +130,8 @@ public struct BatchClaim: Sendable {
                 return .failure(failure)
             }
             batch.keep()
-            // A shutdown that began in the meantime would wait for the whole batch.
-            guard !isEndedByShutdown else {
+            // If a shutdown began during the claim, it would otherwise have to wait for the whole batch.
+            guard !isRejectedByShutdown else {
                 await batch.giveBack()
                 return .failure(.shuttingDown)
             }
@@ -135,8 +139,8 @@ public struct BatchClaim: Sendable {
         }
     }
 
-    /// Whether the client's shutdown rejects a claim of the current task.
-    private var isEndedByShutdown: Bool {
+    /// Whether the client is shutting down and rejects claims from the current task.
+    private var isRejectedByShutdown: Bool {
         client.shutdownEndsWait(isForHolder: ShutdownExemption(for: [path], on: client).fromClient)
     }
 
@@ -150,13 +154,13 @@ public struct BatchClaim: Sendable {
         let session = Promise<Result<Session, ZooKeeperError>>()
         client.whenSession { session.resolve($0) }
         let timer = TimerThread.shared.schedule(at: deadline) {
-            let detail = client.explaining("no session in time")
+            let detail = client.explaining("timed out waiting for a session")
             session.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)))
         }
         defer { TimerThread.shared.cancel(timer) }
         switch await session.valueUnlessCancelled() {
         case .success(let session):
-            guard !isEndedByShutdown else {
+            guard !isRejectedByShutdown else {
                 throw .session(RequestFailure.shuttingDown.error(operation: "batch claim", path: path))
             }
             return session
@@ -165,20 +169,24 @@ public struct BatchClaim: Sendable {
         }
     }
 
-    // MARK: What is wrong with a request
+    // MARK: Validation
 
-    private func flaw(_ items: [String], _ count: Int, _ timeout: Duration?) -> ZooKeeperError? {
-        func refuse(_ detail: String) -> ZooKeeperError {
+    private func validationError(_ items: [String], _ count: Int, _ timeout: Duration?) -> ZooKeeperError? {
+        func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail)
         }
-        guard count >= 0 else { return refuse("asked for up to \(count) items: ask for 0 or more") }
-        if let timeout, timeout <= .zero { return refuse("a timeout of \(timeout): make it more than zero") }
+        guard count >= 0 else {
+            return invalidArgument("the number of items to claim must not be negative, but is \(count)")
+        }
+        if let timeout, timeout <= .zero {
+            return invalidArgument("timeout must be greater than zero, but is \(timeout)")
+        }
         var seen: Set<NodePath> = []
         for (index, item) in items.enumerated() {
-            if let flaw = Self.flaw(item) { return refuse("item \(index): \(flaw)") }
-            // Names are compared by their bytes, as the servers do.
+            if let problem = Self.flaw(item) { return invalidArgument("item \(index): \(problem)") }
+            // Compare names by their bytes, as the server does.
             if !seen.insert(NodePath(unchecked: item)).inserted {
-                return refuse("item \(index) is named twice: '\(item)'")
+                return invalidArgument("item \(index) is a duplicate: '\(item)'")
             }
         }
         return nil
@@ -187,9 +195,9 @@ public struct BatchClaim: Sendable {
     static func flaw(_ item: String) -> String? {
         guard !item.isEmpty else { return "the name is empty" }
         guard item.utf8.count <= maximumItemLength else {
-            return "the name has \(item.utf8.count) bytes: shorten it to at most \(maximumItemLength)"
+            return "the name is \(item.utf8.count) bytes, which exceeds the limit of \(maximumItemLength) bytes"
         }
-        guard !item.utf8.contains(UInt8(ascii: "/")) else { return "the name has a slash: '\(item)'" }
+        guard !item.utf8.contains(UInt8(ascii: "/")) else { return "the name must not contain a slash: '\(item)'" }
         do throws(ZooKeeperError) {
             _ = try NodePath("/items/" + item)
             return nil

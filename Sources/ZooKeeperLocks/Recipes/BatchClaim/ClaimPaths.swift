@@ -4,20 +4,20 @@ import ZooKeeper
 ///
 /// A claim creates three znodes in one transaction:
 ///
-/// - The *claim* is ephemeral. While it exists, nobody else can claim the item.
+/// - The *claim* is ephemeral. While it exists, no other worker can claim the item.
 /// - The *record* is persistent, so it outlives an owner that does not release the item cleanly. Its version is the
-///   number of the attempt.
-/// - The *mark* is ephemeral and lies beneath the record. Its unique name tells this claim from every other one, so an
-///   operation that depends on it can neither happen twice nor affect another owner.
+///   attempt number.
+/// - The *marker* is an ephemeral child of the record. Its name is unique to this claim, so a transaction that depends
+///   on it cannot be applied twice or affect another owner.
 ///
-/// A clean release removes all three in one transaction. A record without a claim shows that its owner did not get that
-/// far.
+/// A clean release deletes all three in one transaction. A record without a claim therefore indicates an unfinished
+/// attempt.
 struct ClaimPaths: Hashable, Sendable {
     var claim: NodePath
     var record: NodePath
     var mark: NodePath
 
-    /// - Parameter mark: A unique name.
+    /// Creates the paths for `item`. The name of the marker znode must be unique to this claim.
     init(_ path: NodePath, item: String, mark: String) {
         claim = Self.claims(path).appending(unchecked: item)
         record = Self.records(path).appending(unchecked: item)
@@ -27,23 +27,23 @@ struct ClaimPaths: Hashable, Sendable {
     static func claims(_ path: NodePath) -> NodePath { path.appending(unchecked: "claims") }
     static func records(_ path: NodePath) -> NodePath { path.appending(unchecked: "attempts") }
 
-    /// The number of bytes that the names beneath a path may take.
+    /// The maximum number of bytes that this recipe appends to its path.
     static let roomForNames = BatchClaim.maximumItemLength + 64
 }
 
 extension ClaimPaths {
-    /// Claims an item that has no record.
+    /// Returns the operations that claim an item that has no record.
     func first(_ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
             .create(self.record, data: [], mode: .persistent, acl: acl),
             .create(mark, data: [], mode: .ephemeral, acl: acl),
-            // Of all results, only that of this operation tells the number of the transaction.
+            // Only the response to a `set` includes the transaction's zxid.
             .set(self.record, data: record, version: nil),
         ]
     }
 
-    /// Claims an item whose last owner did not release it cleanly.
+    /// Returns the operations that claim an item whose previous owner did not release it cleanly.
     func next(after version: Int32, _ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
@@ -52,7 +52,8 @@ extension ClaimPaths {
         ]
     }
 
-    /// Gives an item back. The mark comes first: once it is gone, repeating the transaction changes nothing.
+    /// Returns the operations that release an item. The marker is deleted first, so a repeated transaction fails
+    /// without changing anything.
     ///
     /// - Parameter cleanly: Whether to remove the record as well.
     func end(_ version: Int32, cleanly: Bool) -> [Transaction.Operation] {

@@ -2,35 +2,36 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// Gives one item back. Tries again after lost connections, until the item is free or the session is over.
+/// Releases one item. Retries after connection loss until the item is free or the session has ended.
 struct ClaimRemoval: Sendable {
     var client: ZooKeeperClient
     var session: Session
     var paths: ClaimPaths
     /// The version of the record.
     var version: Int32
-    /// Whether to remove the record as well, because no work was begun or all of it was finished.
+    /// Whether to delete the record too, because the work was either finished or never started.
     var cleanly: Bool
-    /// The token of the item; `nil` if the answer to the claim was lost.
+    /// The item's fencing token, or `nil` if the response to the claim was lost.
     var token: FencingToken?
-    /// Set if the answer to the claim was lost. The claim may still reach the servers.
+    /// Whether to repeat the removal later if the marker is missing. A claim whose response was lost may still reach
+    /// the server.
     var looksTwice = false
 
-    /// How long a caller waits for removals. They go on in the background after that.
+    /// How long a caller waits for removals before they continue in the background.
     static let patience = Duration.seconds(1)
-    /// The number of removals that are under way at the same time.
-    private static let width = 256
+    /// The maximum number of concurrent removals.
+    private static let maximumInFlight = 256
 
-    /// Gives several items back.
+    /// Releases several items.
     ///
-    /// - Parameter done: Called once, when the last removal has ended.
+    /// - Parameter done: Called once, when the last removal has finished.
     static func start(_ removals: [ClaimRemoval], _ done: @escaping @Sendable () -> Void = {}) {
-        let first = removals.prefix(width)
+        let first = removals.prefix(maximumInFlight)
         guard !first.isEmpty else { return done() }
-        let rest = Array(removals.dropFirst(width))
+        let remaining = Array(removals.dropFirst(maximumInFlight))
         let count = Countdown(first.count)
         for removal in first {
-            removal.start { if count.step() { start(rest, done) } }
+            removal.start { if count.decrement() { start(remaining, done) } }
         }
     }
 
@@ -43,22 +44,22 @@ struct ClaimRemoval: Sendable {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         session.submit(.commit(operations), deadline: deadline) { result in
             guard case .failure(let failure) = result else { return done() }
-            answered(failure, operations, done)
+            handleFailure(failure, operations, done)
         }
     }
 
-    private func answered(
+    private func handleFailure(
         _ failure: RequestFailure, _ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void
     ) {
         switch (failure.code, failure.failedOperation) {
         case (.noNode, 0):
-            guard looksTwice else { return removeClaimLeftAlone(done) }
+            guard looksTwice else { return removeOrphanedClaim(done) }
             var second = self
             second.looksTwice = false
             TimerThread.shared.schedule(at: .now + session.timeout / 3) { [second] in second.start() }
             done()
-        // Somebody has deleted the claim by hand, and another owner may have claimed the item since. That claim must
-        // stay.
+        // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
+        // claim.
         case (.noNode, 2): submit(Array(operations[..<2]), done)
         case (.noNode, _), (.badVersion, _), (.notEmpty, _): submit(Array(operations[..<1]), done)
         case (.connectionLost, _), (.requestTimedOut, _): submit(operations, done)
@@ -67,7 +68,7 @@ struct ClaimRemoval: Sendable {
         default:
             if !failure.isTransient {
                 client.configuration.logger.report(
-                    .error, "a claim could not be given back; it stays until the session ends",
+                    .error, "failed to release a claimed item; it remains claimed until the session ends",
                     metadata: ["zookeeper.lock.node": "\(paths.claim)", "zookeeper.lock.error": "\(failure.code)"])
             }
             done()
@@ -76,9 +77,9 @@ struct ClaimRemoval: Sendable {
 }
 
 extension ClaimRemoval {
-    /// Deletes the claim if somebody has deleted the record and the mark by hand. The claim would otherwise block the
-    /// item until the session ends.
-    private func removeClaimLeftAlone(_ done: @escaping @Sendable () -> Void) {
+    /// Deletes the claim if its record and marker were deleted manually. The claim would otherwise block the item until
+    /// the session ends.
+    private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         @Sendable func ended(_ result: RequestResult) {
             guard case .failure(let failure) = result, failure.isTransient || failure.outcomeIsUnknown else {
@@ -89,24 +90,25 @@ extension ClaimRemoval {
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
             guard case .success(.stat(let stat)) = result else { return ended(result) }
-            // Usually an earlier attempt has removed all three, and its answer was lost.
+            // Delete only our own claim. Usually an earlier attempt deleted all three znodes, but its response was
+            // lost.
             guard stat.czxid == token?.rawValue else { return done() }
             session.submit(.delete(paths.claim, version: nil), deadline: deadline) { ended($0) }
         }
     }
 }
 
-/// Counts down the removals that are still under way.
+/// Counts the removals that are still in flight.
 private final class Countdown: Sendable {
-    private let rest: Locked<Int>
+    private let remaining: Locked<Int>
 
-    init(_ count: Int) { rest = Locked(count) }
+    init(_ count: Int) { remaining = Locked(count) }
 
-    /// Returns whether that was the last one.
-    func step() -> Bool {
-        rest.withLock { rest in
-            rest -= 1
-            return rest == 0
+    /// Decrements the count, and returns whether it has reached zero.
+    func decrement() -> Bool {
+        remaining.withLock { remaining in
+            remaining -= 1
+            return remaining == 0
         }
     }
 }

@@ -1,28 +1,28 @@
 import ZooKeeper
 
-/// Decides which of many items to ask for next: as many at the same time as are still wanted, in order, and none that
-/// is known to be taken.
+/// Chooses which items to request next. Items are requested in order, skipping those that are known to be held.
 ///
-/// Since no more requests are under way than items are wanted, there is never an item too many to give back. If many
-/// items turn out to be taken, one listing shows which others are taken, too. It is only a hint, which saves requests.
+/// The number of requests in flight never exceeds the number of items still needed, so no surplus item ever has to be
+/// released. If many items turn out to be held, a single listing reveals which others are held too. The listing is only
+/// a hint that saves requests.
 struct ClaimRound: Sendable {
     enum Step: Hashable, Sendable {
-        /// Ask for the item at this index.
+        /// Claim the item at this index.
         case claim(Int)
-        /// List the items that are claimed.
+        /// List the items that are currently claimed.
         case list
     }
 
-    /// The largest number of requests that may be under way at the same time.
+    /// The maximum number of requests in flight.
     static let width = 256
-    /// The number of items that have to turn out to be taken before a listing is worthwhile.
+    /// The number of items that must be found held before a listing is worthwhile.
     static let enoughToList = 16
 
     private let names: [String]
     private let wanted: Int
-    private var following = 0
-    /// The items that are known to be taken. They are stored as paths, which are compared by their bytes.
-    private var known: Set<NodePath> = []
+    private var nextIndex = 0
+    /// The items that are known to be held. They are stored as paths so that they are compared by their bytes.
+    private var knownHeld: Set<NodePath> = []
     private var takenSinceListing = 0
     private var isListing = false
     private(set) var underway: Set<Int> = []
@@ -33,22 +33,22 @@ struct ClaimRound: Sendable {
         self.wanted = wanted
     }
 
-    /// Whether nothing is under way and nothing is left to ask for.
+    /// Whether no request is in flight and no more items need to be requested.
     var isOver: Bool {
-        underway.isEmpty && !isListing && (obtained.count >= wanted || following >= names.count)
+        underway.isEmpty && !isListing && (obtained.count >= wanted || nextIndex >= names.count)
     }
 
-    /// Returns the next step; `nil` if there is something to wait for, or nothing to do.
+    /// Returns the next step, or `nil` if the round is waiting for a response or has finished.
     mutating func next() -> Step? {
         guard !isListing, underway.count < min(Self.width, wanted - obtained.count) else { return nil }
-        if takenSinceListing >= Self.enoughToList, names.count - following >= Self.enoughToList {
+        if takenSinceListing >= Self.enoughToList, names.count - nextIndex >= Self.enoughToList {
             isListing = true
             return .list
         }
-        while following < names.count {
-            let index = following
-            following += 1
-            guard !known.contains(NodePath(unchecked: names[index])) else { continue }
+        while nextIndex < names.count {
+            let index = nextIndex
+            nextIndex += 1
+            guard !knownHeld.contains(NodePath(unchecked: names[index])) else { continue }
             underway.insert(index)
             return .claim(index)
         }
@@ -65,10 +65,10 @@ struct ClaimRound: Sendable {
         takenSinceListing += 1
     }
 
-    /// - Parameter names: The items that are claimed; `nil` if the listing failed.
+    /// - Parameter names: The items that are currently claimed, or `nil` if the listing failed.
     mutating func listed(_ names: [String]?) {
         isListing = false
         takenSinceListing = 0
-        known = Set((names ?? []).map { NodePath(unchecked: $0) })
+        knownHeld = Set((names ?? []).map { NodePath(unchecked: $0) })
     }
 }

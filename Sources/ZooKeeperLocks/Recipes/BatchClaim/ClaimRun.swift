@@ -1,8 +1,8 @@
 import Locking
 import ZooKeeper
 
-/// Claims items in one session: carries out what ``ClaimRound`` and the ``ItemClaim``s decide. All requests that are
-/// due at the same moment are sent back to back.
+/// Claims items in one session by sending the requests that ``ClaimRound`` and each ``ItemClaim`` choose. Requests that
+/// are ready at the same time are pipelined.
 final class ClaimRun: Sendable {
     struct Obtained: Sendable {
         var index: Int
@@ -18,7 +18,7 @@ final class ClaimRun: Sendable {
         var round: ClaimRound
         var claims: [Int: ItemClaim] = [:]
         var obtained: [Obtained] = []
-        var isOver = false
+        var isFinished = false
     }
 
     private let recipe: BatchClaim
@@ -26,7 +26,7 @@ final class ClaimRun: Sendable {
     private let items: [String]
     private let deadline: ContinuousClock.Instant
     private let record: [UInt8]
-    /// The name of all marks of this run. Marks of different items lie beneath different records.
+    /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
     private let mark = RandomUUID.next()
     private let core: Locked<Core>
     private let outcome = Promise<Outcome>()
@@ -44,33 +44,33 @@ final class ClaimRun: Sendable {
 
     func run() async -> Outcome {
         await withTaskCancellationHandler {
-            // If the task was cancelled before, this does nothing.
-            goOn()
+            // This does nothing if the task has already been cancelled.
+            advance()
             return await outcome.value()
         } onCancel: {
             end(RequestFailure(.cancelled))
         }
     }
 
-    // MARK: What is asked
+    // MARK: Requests
 
-    private func goOn() {
+    private func advance() {
         while true {
-            let (step, isOver) = core.withLock { core -> (ClaimRound.Step?, [Obtained]?) in
-                guard !core.isOver else { return (nil, nil) }
+            let (step, obtained) = core.withLock { core -> (ClaimRound.Step?, [Obtained]?) in
+                guard !core.isFinished else { return (nil, nil) }
                 if let step = core.round.next() {
                     if case .claim(let index) = step { core.claims[index] = ItemClaim() }
                     return (step, nil)
                 }
                 guard core.round.isOver else { return (nil, nil) }
-                core.isOver = true
+                core.isFinished = true
                 return (nil, core.obtained)
             }
             switch step {
-            case .claim(let index): ask(.first, index)
+            case .claim(let index): send(.first, index)
             case .list: list()
             case nil:
-                if let isOver { outcome.resolve(.success(isOver.sorted { $0.index < $1.index })) }
+                if let obtained { outcome.resolve(.success(obtained.sorted { $0.index < $1.index })) }
                 return
             }
         }
@@ -81,7 +81,7 @@ final class ClaimRun: Sendable {
             var names: [String]?
             if case .success(.children(let found, _)) = result { names = found }
             core.withLock { [names] in $0.round.listed(names) }
-            goOn()
+            advance()
         }
     }
 
@@ -89,124 +89,125 @@ final class ClaimRun: Sendable {
         ClaimPaths(recipe.path, item: items[index], mark: mark)
     }
 
-    private func ask(_ question: ItemClaim.Question, _ index: Int) {
+    private func send(_ operation: ItemClaim.Question, _ index: Int) {
         let paths = paths(index)
         let acl = recipe.options.acl
         let request: Request
-        switch question {
+        switch operation {
         case .first: request = .commit(paths.first(record, acl))
         case .next(let version): request = .commit(paths.next(after: version, record, acl))
         case .readRecord, .readOwnRecord: request = .get(paths.record, watch: nil)
         case .check: request = .commit([.check(paths.mark, version: nil)])
-        case .makeParents: return makeParents(index)
+        case .makeParents: return createParents(index)
         }
-        session.submit(request, deadline: deadline) { [self] in answered(Self.answer($0), index) }
+        session.submit(request, deadline: deadline) { [self] in handle(Self.response($0), index) }
     }
 
-    private func makeParents(_ index: Int) {
+    private func createParents(_ index: Int) {
         let (path, acl) = (recipe.path, recipe.options.acl)
         session.ensureExists(ClaimPaths.claims(path), data: [], acl: acl, from: path, deadline: deadline) {
             [self] result in
-            if case .failure(let failure) = result { return answered(.failed(failure), index) }
+            if case .failure(let failure) = result { return handle(.failed(failure), index) }
             session.ensureExists(ClaimPaths.records(path), data: [], acl: acl, from: path, deadline: deadline) {
                 [self] result in
-                if case .failure(let failure) = result { return answered(.failed(failure), index) }
-                answered(.done, index)
+                if case .failure(let failure) = result { return handle(.failed(failure), index) }
+                handle(.done, index)
             }
         }
     }
 
-    private static func answer(_ result: RequestResult) -> ItemClaim.Answer {
+    private static func response(_ result: RequestResult) -> ItemClaim.Answer {
         switch result {
         case .failure(let failure): return .failed(failure)
         case .success(.data(let data, let stat)): return .record(data, stat)
         case .success(.committed(let results)):
             for result in results { if case .set(let stat) = result { return .claimed(stat) } }
             return .done
-        case .success: return .failed(RequestFailure(.internalInconsistency, detail: "an unexpected kind of answer"))
+        case .success: return .failed(RequestFailure(.internalInconsistency, detail: "unexpected response type"))
         }
     }
 
-    // MARK: What came of it
+    // MARK: Responses
 
-    private func answered(_ answer: ItemClaim.Answer, _ index: Int) {
+    private func handle(_ response: ItemClaim.Answer, _ index: Int) {
         enum Next {
-            case ask(ItemClaim.Question), askLater(ItemClaim.Question), goOn
+            case send(ItemClaim.Question), sendLater(ItemClaim.Question), advance
             case end(RequestFailure, ClaimRemoval?)
-            /// Nobody waits for the item any more.
-            case giveBack(ClaimRemoval)
+            /// The run has ended, so the item is no longer needed.
+            case release(ClaimRemoval)
             case nothing
         }
         let next = core.withLock { core -> Next in
             guard var claim = core.claims[index] else { return .nothing }
-            let verdict = claim.answered(answer)
+            let step = claim.answered(response)
             core.claims[index] = claim
-            guard !core.isOver else {
+            guard !core.isFinished else {
                 core.claims[index] = nil
-                return removal(of: index, claim, verdict).map { .giveBack($0) } ?? .nothing
+                return removal(of: index, claim, step).map { .release($0) } ?? .nothing
             }
-            switch verdict {
-            case .ask(let question): return .ask(question)
-            case .askLater(let question): return .askLater(question)
+            switch step {
+            case .ask(let operation): return .send(operation)
+            case .askLater(let operation): return .sendLater(operation)
             case .failed(let failure):
                 core.claims[index] = nil
-                return .end(failure, removal(of: index, claim, verdict))
+                return .end(failure, removal(of: index, claim, step))
             case .foreign:
                 core.claims[index] = nil
                 let detail =
-                    "\(paths(index).record) has data that is not a claim's, and is not overwritten: "
-                    + "use another path, or delete that znode"
+                    "\(paths(index).record) contains data that is not a claim record and was not overwritten; "
+                    + "delete that znode or use another path"
                 return .end(RequestFailure(.invalidArgument, detail: detail), nil)
             case .taken:
                 core.claims[index] = nil
                 core.round.wasTaken(index)
-                return .goOn
+                return .advance
             case .obtained(let zxid, let attempt, let previous):
                 core.claims[index] = nil
                 core.round.wasObtained(index)
                 core.obtained.append(
                     Obtained(index: index, paths: paths(index), zxid: zxid, attempt: attempt, previous: previous))
-                return .goOn
+                return .advance
             }
         }
         switch next {
-        case .ask(let question): ask(question, index)
-        case .askLater(let question):
+        case .send(let operation): send(operation, index)
+        case .sendLater(let operation):
             TimerThread.shared.schedule(at: .now + .milliseconds(50)) { [self] in
-                let isOver = core.withLock(\.isOver)
-                isOver ? answered(.failed(RequestFailure(.cancelled)), index) : ask(question, index)
+                let isFinished = core.withLock(\.isFinished)
+                isFinished ? handle(.failed(RequestFailure(.cancelled)), index) : send(operation, index)
             }
-        case .goOn: goOn()
+        case .advance: advance()
         case .end(let failure, let removal):
             removal?.start()
             end(failure)
-        case .giveBack(let removal): removal.start()
+        case .release(let removal): removal.start()
         case .nothing: break
         }
     }
 
-    /// Returns what to do about an item that nobody waits for any more, by the last answer; `nil` if there is nothing
-    /// to give back.
-    private func removal(of index: Int, _ claim: ItemClaim, _ verdict: ItemClaim.Verdict) -> ClaimRemoval? {
-        if case .obtained(_, let attempt, _) = verdict { return removal(of: paths(index), attempt: attempt) }
+    /// Returns the removal for an item that is no longer needed, or `nil` if the last response shows that it was not
+    /// claimed.
+    private func removal(of index: Int, _ claim: ItemClaim, _ step: ItemClaim.Verdict) -> ClaimRemoval? {
+        if case .obtained(_, let attempt, _) = step { return removal(of: paths(index), attempt: attempt) }
         guard claim.isDoubtful else { return nil }
         var removal = removal(of: paths(index), attempt: claim.attempt)
         removal.looksTwice = true
         return removal
     }
 
-    /// Returns the removal of a claim under which no work was begun. The record stays if earlier owners did not release
-    /// the item.
+    /// Returns the removal for a claim on which no work was started. The record is kept if an earlier owner left the
+    /// item unfinished.
     private func removal(of paths: ClaimPaths, attempt: Int) -> ClaimRemoval {
         ClaimRemoval(
             client: recipe.client, session: session, paths: paths, version: Int32(attempt), cleanly: attempt == 1)
     }
 
-    /// Gives everything back. Items whose claims are still under way are given back when the answers come.
+    /// Fails the run and releases all claimed items. Claims that are still in flight are released when their responses
+    /// arrive.
     private func end(_ failure: RequestFailure) {
         let removals = core.withLock { core -> [ClaimRemoval]? in
-            guard !core.isOver else { return nil }
-            core.isOver = true
+            guard !core.isFinished else { return nil }
+            core.isFinished = true
             defer { core.obtained = [] }
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt) }
         }
@@ -214,13 +215,14 @@ final class ClaimRun: Sendable {
         let fail: @Sendable () -> Void = { [outcome] in outcome.resolve(.failure(failure)) }
         TimerThread.shared.schedule(at: .now + ClaimRemoval.patience, fail)
         ClaimRemoval.start(removals) { [self] in
-            // After the first wait the claims under way have been answered, and their items are being given back.
-            afterAnswers { [self] in afterAnswers(fail) }
+            // Wait twice: first for the claims in flight, and then for the releases that their responses trigger.
+            afterPendingResponses { [self] in afterPendingResponses(fail) }
         }
     }
 
-    /// Runs `body` after all answers to earlier requests: answers come in the order of the requests.
-    private func afterAnswers(_ body: @escaping @Sendable () -> Void) {
+    /// Runs `body` after the responses to all earlier requests have arrived. This relies on responses arriving in
+    /// request order.
+    private func afterPendingResponses(_ body: @escaping @Sendable () -> Void) {
         session.submit(.exists(recipe.path, watch: nil), deadline: .now + .milliseconds(500)) { _ in body() }
     }
 }

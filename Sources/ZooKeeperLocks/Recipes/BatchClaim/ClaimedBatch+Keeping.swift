@@ -2,12 +2,12 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// Keeping a batch, and losing it.
+/// Renews the batch's lease and handles its loss.
 extension ClaimedBatch {
-    /// Makes the session prove regularly that it lives, and report what happens to it.
+    /// Starts the session's heartbeats and subscribes to its events.
     ///
-    /// Called only once the lease is confirmed. Until then there is nothing to lose, and the end of an earlier lease
-    /// would be taken for the end of this one.
+    /// Call this only after the lease is confirmed. Otherwise, the expiry of an earlier lease could be mistaken for the
+    /// expiry of this one.
     func keep() {
         guard !claimed.isEmpty else { return }
         let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
@@ -22,7 +22,7 @@ extension ClaimedBatch {
             }
             core.withLock { $0.provenNodes[index] = provenNode }
         }
-        // The session may have ended before the observer was there.
+        // The session may have ended before the observer was registered.
         if case .ended(let code) = link { endEarly(LossReason(code)) }
         if let limit = recipe.options.maximumHold { limitHold(to: limit) }
     }
@@ -37,9 +37,9 @@ extension ClaimedBatch {
         }
     }
 
-    /// Waits until enough of the session's lease is left to begin something.
+    /// Waits until the session's lease has enough time left to start work.
     ///
-    /// - Returns: Why the batch cannot be had; `nil` if it can.
+    /// - Returns: The failure that prevented confirmation, or `nil` on success.
     func confirm(by deadline: ContinuousClock.Instant) async -> RequestFailure? {
         guard let first = claimed.first else { return nil }
         while !session.standing.isValid(at: .now) {
@@ -58,12 +58,12 @@ extension ClaimedBatch {
         return nil
     }
 
-    /// Returns why the batch was lost, even if nobody has been told yet; `nil` if it was not lost.
+    /// Returns why the batch was lost, even if the loss has not been reported yet, or `nil` if it was not lost.
     func lossByNow() -> LossReason? {
         let (loss, isReleased) = withTenure { ($0.loss, $0.isReleased) }
         if loss != nil || isReleased { return loss }
         guard ContinuousClock.now >= validUntil else { return nil }
-        // Once one caller has seen that the lease is over, it stays over for everybody.
+        // Record the expiry, so that the lease cannot appear valid again after one caller has seen it expire.
         endEarly(.leaseExpired)
         return withTenure { $0.loss } ?? .leaseExpired
     }
@@ -77,31 +77,31 @@ extension ClaimedBatch {
             return (core.tenure.note(event), core.hasAny ? nil : core.tenure.recordLoss(.nodeDeleted))
         }
         for stream in streams { stream.yield(event) }
-        if let loss { lost(loss) }
+        if let loss { handleLoss(loss) }
     }
 
-    /// Tells everybody of the loss of the batch, and gives its items to others when the lease is over.
-    private func lost(_ loss: Tenure<ClaimEvent>.Loss) {
+    /// Notifies observers that the batch is lost, and schedules the removal of its claims for when the lease has ended.
+    private func handleLoss(_ loss: Tenure<ClaimEvent>.Loss) {
         onRelease(session.delayShutdownForStoppingHolder())
         letGo()
         loss.tell()
-        cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeRest() }
+        cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeUnreleased() }
     }
 
-    /// Removes the claims that were not released, once, as not finished. Returns their number.
+    /// Removes all unreleased claims as unfinished, and returns how many there were. Later calls remove nothing.
     @discardableResult
-    private func removeRest() -> Int {
-        let rest = core.withLock { core in
+    private func removeUnreleased() -> Int {
+        let pending = core.withLock { core in
             defer { core.isTakenAway = true }
             return core.rest
         }
-        ClaimRemoval.start(rest.map { removal(of: $0, cleanly: false) })
+        ClaimRemoval.start(pending.map { removal(of: $0, cleanly: false) })
         _ = endTenure()
-        return rest.count
+        return pending.count
     }
 
-    /// Stops proving the session, and observing it unless something is being released: a shutdown of the client waits
-    /// as long as there is the observer.
+    /// Stops the heartbeats and removes the session observer. The observer is kept while a release is in flight,
+    /// because it is what makes a client shutdown wait.
     func letGo() {
         let (observer, provenNodes) = core.withLock { core in
             defer { core.provenNodes = [:] }
@@ -123,15 +123,15 @@ extension ClaimedBatch: Tenured {
             for index in core.places.indices where core.places[index] == .held { core.places[index] = .lost(reason) }
             return core.tenure.recordLoss(reason)
         }
-        if let loss { lost(loss) }
+        if let loss { handleLoss(loss) }
     }
 
     func takeAway(after limit: Duration) {
-        let count = removeRest()
-        // The body may have ended in time, and its caller be late to release.
+        let count = removeUnreleased()
+        // The body may have finished in time even though its caller has not released the batch yet.
         guard count > 0, withTenure(\.bodyStage) != .over else { return }
         recipe.client.configuration.logger.report(
-            .error, "an owner held a batch for too long and did not stop: the batch is taken away",
+            .error, "an owner exceeded maximumHold and did not stop; forcibly releasing its batch",
             metadata: [
                 "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(count)",
                 "zookeeper.lock.limit": "\(limit)",

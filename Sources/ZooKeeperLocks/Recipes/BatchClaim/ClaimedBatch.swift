@@ -2,20 +2,20 @@ import Locking
 import Logging
 public import ZooKeeper
 
-/// Items that were claimed together, from the claim until they are released or lost.
+/// A set of items that were claimed together.
 ///
-/// All items depend on one session, which keeps proving that it lives while any of them is held, as for a ``Lease``. If
-/// a batch is dropped before all its items are released, they are released in the background, with one warning in the
-/// log unless the batch was already lost. Their next owners are told that this one did not finish.
+/// All items depend on one session, which sends heartbeats while any of them is held, as it does for a ``Lease``. If
+/// the batch is deallocated with unreleased items, they are released in the background and recorded as unfinished. This
+/// logs one warning, unless the batch was already lost.
 public final class ClaimedBatch: Sendable {
-    /// The items that were obtained, in the order in which they were asked for. Items that have been released or lost
-    /// since are included; see ``remaining``.
+    /// The claimed items, in the order in which they were requested. This includes items that have since been released
+    /// or lost. See ``remaining``.
     public let items: [ClaimedItem]
-    /// The path of the recipe.
+    /// The path of the ``BatchClaim`` that produced this batch.
     public var path: NodePath { recipe.path }
-    /// Whether no item was obtained.
+    /// Whether no items were claimed.
     public var isEmpty: Bool { items.isEmpty }
-    /// The number of items that were obtained.
+    /// The number of items that were claimed.
     public var count: Int { items.count }
 
     struct Claimed: Sendable {
@@ -39,11 +39,11 @@ public final class ClaimedBatch: Sendable {
         var tenure = Tenure<ClaimEvent>()
         var provenNodes: [Int: Session.ProvenNodeID] = [:]
         var observer: Session.ObserverID?
-        /// The number of releases that are under way.
+        /// The number of releases in flight.
         var releases = 0
-        /// Whether the batch was lost, and its claims are being removed without a release.
+        /// Whether the batch was lost and its claims are being removed forcibly.
         var isTakenAway = false
-        /// The items that were held when the body ended; `nil` before that.
+        /// The items that were held when the body finished, or `nil` until then.
         var heldAtTheEnd: Set<Int>?
 
         var hasAny: Bool { places.contains(.held) }
@@ -66,7 +66,7 @@ public final class ClaimedBatch: Sendable {
         self.claimed = claimed
         origin = (file, line)
         items = claimed.map(\.item)
-        // Names are compared by bytes, as the servers do it.
+        // Compare names by their bytes, as the server does.
         indices = Dictionary(
             uniqueKeysWithValues: claimed.enumerated().map { (NodePath(unchecked: $1.item.id), $0) })
         core = Locked(Core(places: claimed.map { _ in .held }))
@@ -75,18 +75,18 @@ public final class ClaimedBatch: Sendable {
     }
 
     deinit {
-        let (rest, loss) = core.withLock { ($0.rest, $0.tenure.loss) }
+        let (pending, loss) = core.withLock { ($0.rest, $0.tenure.loss) }
         if loss == nil, core.withLock(\.hasAny) {
             recipe.client.configuration.logger.report(
-                .warning, "a batch was dropped without release(): its items are released now",
+                .warning, "a batch was dropped without release(); releasing its items as unfinished",
                 metadata: [
-                    "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(rest.count)",
+                    "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(pending.count)",
                     "zookeeper.lock.claimed": "\(origin.file):\(origin.line)",
                 ])
         }
-        // This includes items that were lost: the session may go on, and the znodes with it.
+        // Remove lost items too, because their znodes remain if the session is still alive.
         let observer = core.withLock { $0.observer.take() }
-        ClaimRemoval.start(rest.map { removal(of: $0, cleanly: false) }) { [session] in
+        ClaimRemoval.start(pending.map { removal(of: $0, cleanly: false) }) { [session] in
             if let observer { session.removeObserver(observer) }
         }
         letGo()
@@ -95,44 +95,43 @@ public final class ClaimedBatch: Sendable {
 
     // MARK: Validity
 
-    /// The instant until which the batch is guaranteed to be held. It is extended while there is a connection; see
+    /// The instant until which the batch is guaranteed to be held. It advances while the client is connected. See
     /// ``Lease/validUntil``.
     public var validUntil: ContinuousClock.Instant { session.standing.validUntil?.instant ?? claimedAt }
 
-    /// The items that are still held, as far as the batch has been told.
+    /// The items that have not been released or reported as lost.
     public var remaining: [ClaimedItem] {
         core.withLock { core in items.indices.filter { core.places[$0] == .held }.map { items[$0] } }
     }
 
-    /// Whether any item of the batch is held right now.
+    /// Whether any item in the batch is currently held.
     public var isHeld: Bool { lossByNow() == nil && core.withLock(\.hasAny) }
 
-    /// Throws an error unless the item is held. Meant for inner loops: it does not suspend or use the network, but only
-    /// looks at the clock.
+    /// Throws an error unless the item is held. This method only reads the clock, and never suspends or uses the
+    /// network, so it is suitable for inner loops.
     ///
-    /// - Throws: ``LockError/lost(_:_:token:)`` if the item was lost, or ``validUntil`` has passed;
-    ///   ``LockError/released(_:)`` if it was released; ``LockError/session(_:)`` with `invalidArgument` if it does not
-    ///   belong to this batch.
+    /// - Throws: ``LockError/lost(_:_:token:)`` if the item was lost or ``validUntil`` has passed,
+    ///   ``LockError/released(_:)`` if it was released, or ``LockError/session(_:)`` with `invalidArgument` if it is
+    ///   not in this batch.
     public func checkHeld(_ item: ClaimedItem.ID) throws(LockError) {
         _ = try index(ofHeld: item)
     }
 
-    /// Returns a copy of `transaction` that commits only while this batch holds the item. Use it for data that is in
-    /// ZooKeeper itself. A transaction that comes too late fails with `noNode` or `badVersion`.
+    /// Returns a copy of `transaction` that commits only while this batch holds the item. Use it to protect data stored
+    /// in ZooKeeper. If the item is no longer held when the transaction runs, it fails with `noNode` or `badVersion`.
     ///
-    /// - Throws: What ``checkHeld(_:)`` throws.
+    /// - Throws: Any error thrown by ``checkHeld(_:)``.
     public func `guard`(_ transaction: Transaction, for item: ClaimedItem.ID) throws(LockError) -> Transaction {
         let index = try index(ofHeld: item)
         var guarded = transaction
         guarded.check(claimed[index].paths.mark)
-        // If somebody has deleted the claim by hand, another owner may have claimed the item, and written to the
-        // record.
+        // Check the record's version too. If the claim was deleted manually, another owner may have claimed the item
+        // and updated the record.
         guarded.check(claimed[index].paths.record, version: Int32(items[index].attempt))
         return guarded
     }
 
-    /// The events of the batch from now on. The stream ends when nothing of the batch is held. Each access returns a
-    /// stream of its own.
+    /// A stream of the batch's future events, which finishes when no items are held. Each access returns a new stream.
     public var events: AsyncStream<ClaimEvent> { events() }
 
     func index(of item: String) throws(LockError) -> Int {
@@ -140,7 +139,7 @@ public final class ClaimedBatch: Sendable {
             throw .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "batch claim", path: path,
-                    detail: "'\(item)' is not an item of this batch"))
+                    detail: "'\(item)' is not in this batch"))
         }
         return index
     }
@@ -160,38 +159,41 @@ public final class ClaimedBatch: Sendable {
 
     // MARK: Release
 
-    /// Releases the item, so that others can claim it.
+    /// Releases the item so that other workers can claim it.
     ///
-    /// Never fails: if the removal cannot be confirmed within a second, it goes on in the background until the znodes
-    /// or the session are gone. May be called any number of times. Cancellation does not interrupt the release.
+    /// This method never fails, is safe to call repeatedly, and is not interrupted by cancellation. If the server does
+    /// not confirm the removal within a second, the removal continues in the background until the znodes are deleted or
+    /// the session ends.
     ///
     /// - Parameters:
-    ///   - item: The name of the item. One that is not in the batch is ignored.
-    ///   - cleanly: Whether the work on the item is finished. If not, the next owner is told so, and its claim counts
-    ///     as another attempt. An item that was lost before it was released counts as not finished in any case.
+    ///   - item: The name of the item. A name that is not in the batch is ignored.
+    ///   - cleanly: Whether the work on the item is finished. If `false`, the item is recorded as unfinished, and its
+    ///     next claim counts as a further attempt. An item that was lost before its release is always recorded as
+    ///     unfinished.
     public func release(_ item: ClaimedItem.ID, cleanly: Bool = true) async {
         guard let index = indices[NodePath(unchecked: item)] else { return }
         await release([index]) { _, isLost in cleanly && !isLost }
     }
 
-    /// Releases all items that were not released yet; see ``release(_:cleanly:)``.
+    /// Releases all items that have not been released yet. See ``release(_:cleanly:)``.
     public func release(cleanly: Bool = true) async {
         await release(Array(items.indices)) { _, isLost in cleanly && !isLost }
     }
 
-    /// Releases a batch whose body never began, whatever has become of the lease. The records of earlier owners stay.
+    /// Releases a batch on which no work was started, regardless of the lease's state. Records of earlier unfinished
+    /// attempts are kept.
     func giveBack() async {
         await release(Array(items.indices)) { [items] index, _ in items[index].attempt == 1 }
     }
 
-    /// Releases all items. `isClean` tells which of them are released cleanly, whatever has become of the lease since.
+    /// Releases all items. `isClean` decides which ones count as finished, even if the lease has since been lost.
     func release(isClean: @escaping @Sendable (_ index: Int) -> Bool) async {
         await release(Array(items.indices)) { index, _ in isClean(index) }
     }
 
-    private typealias Cleanness = @Sendable (_ index: Int, _ isLost: Bool) -> Bool
+    private typealias CleanReleaseCheck = @Sendable (_ index: Int, _ isLost: Bool) -> Bool
 
-    private func release(_ indices: [Int], isClean: Cleanness) async {
+    private func release(_ indices: [Int], isClean: CleanReleaseCheck) async {
         let removals = startRelease(indices, isClean)
         guard !removals.isEmpty else { return }
         let done = Promise<Void>()
@@ -210,10 +212,10 @@ public final class ClaimedBatch: Sendable {
         TimerThread.shared.cancel(timer)
     }
 
-    /// Marks the items as released, once, and returns the removals to start.
-    private func startRelease(_ indices: [Int], _ isClean: Cleanness) -> [ClaimRemoval] {
+    /// Marks the items as released and returns the removals to start. Items that were already released are skipped.
+    private func startRelease(_ indices: [Int], _ isClean: CleanReleaseCheck) -> [ClaimRemoval] {
         let loss = lossByNow()
-        let (removals, provenNodes, holdsNothing, isOver) = core.withLock { core in
+        let (removals, provenNodes, holdsNothing, holdHasEnded) = core.withLock { core in
             var removals: [ClaimRemoval] = []
             var provenNodes: [Session.ProvenNodeID] = []
             for index in indices where core.places[index] != .released {
@@ -224,14 +226,14 @@ public final class ClaimedBatch: Sendable {
                 removals.append(removal(of: index, cleanly: isClean(index, isLost)))
             }
             if !removals.isEmpty { core.releases += 1 }
-            // Items that were lost with the whole batch, and not released, may still have to be taken away from an
-            // owner that is stuck.
-            let isOver = core.tenure.loss == nil ? !core.hasAny : core.isAllReleased
-            return (removals, provenNodes, !core.hasAny, isOver)
+            // After the whole batch is lost, keep the hold open until every item is released, because the remaining
+            // items may have to be forcibly released if the owner is stuck.
+            let holdHasEnded = core.tenure.loss == nil ? !core.hasAny : core.isAllReleased
+            return (removals, provenNodes, !core.hasAny, holdHasEnded)
         }
         for provenNode in provenNodes { session.stopProving(provenNode) }
         if holdsNothing { letGo() }
-        if isOver { _ = endTenure() }
+        if holdHasEnded { _ = endTenure() }
         return removals
     }
 

@@ -1,15 +1,15 @@
-/// An item that was claimed.
+/// An item in a ``ClaimedBatch``.
 public struct ClaimedItem: Hashable, Sendable, Identifiable {
-    /// The name of the item, as it was given.
+    /// The name of the item, as passed to the claim.
     public var id: String
-    /// The token of this claim. It is larger than that of every earlier owner of the item. Pass it along with
-    /// everything that is written for the item.
+    /// The fencing token of this claim, which is larger than that of every earlier owner of the item. Include it in
+    /// every write for the item.
     public var fencingToken: FencingToken
-    /// The number of this attempt. It is 1 if the last owner released the item cleanly, or if there was none, and one
-    /// more for each owner since then that did not.
+    /// The attempt number. It starts at 1, increases with each owner that does not release the item cleanly, and resets
+    /// after a clean release.
     public var attempt: Int
-    /// The last owner, if it did not release the item cleanly; `nil` on the first attempt, or if that owner is not
-    /// known.
+    /// The previous owner, if it did not release the item cleanly. This is `nil` on the first attempt, or if that owner
+    /// is unknown.
     public var previousOwner: Owner?
 
     /// Creates an item, for tests.
@@ -21,17 +21,17 @@ public struct ClaimedItem: Hashable, Sendable, Identifiable {
     }
 }
 
-/// An event in the life of a batch; see ``ClaimedBatch/events``.
+/// An event that affects a batch. See ``ClaimedBatch/events``.
 public enum ClaimEvent: Hashable, Sendable {
-    /// The connection is lost. The batch is still held, until ``ClaimedBatch/validUntil``.
+    /// The connection was lost. The batch remains held until ``ClaimedBatch/validUntil``.
     case suspended
-    /// The connection is back. The session and the batch have survived.
+    /// The connection was restored, and the session and the batch are still valid.
     case restored
-    /// The longest time that the batch may be held is nearly over: it ends at this instant. See
+    /// The batch is about to reach its maximum hold time, and will be lost at the given instant. See
     /// ``BatchClaim/Options/maximumHold``.
     case holdEnds(ContinuousClock.Instant)
-    /// Somebody has deleted the znodes of this item. The other items are still held.
+    /// This item's znodes were deleted externally. The other items are still held.
     case itemLost(String)
-    /// Everything that was still held is lost. This is the last event.
+    /// All items that were still held have been lost. This is the last event.
     case lost(LossReason)
 }

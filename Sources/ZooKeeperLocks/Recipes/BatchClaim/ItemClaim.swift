@@ -1,23 +1,23 @@
 import ZooKeeper
 
-/// The steps by which one item is claimed. A pure value: it takes an answer and returns what to ask next.
+/// The state machine that claims one item. It performs no I/O: it takes a response and returns the next step.
 struct ItemClaim: Sendable {
     enum Question: Hashable, Sendable {
-        /// The first attempt at this item, as nearly all are.
+        /// Claim an item that has no record, which is the usual case.
         case first
-        /// The next attempt at an item whose record has this version.
+        /// Claim an item whose existing record has the given version.
         case next(after: Int32)
         case makeParents
         case readRecord
-        /// Whether the mark exists. This is a write, so everything that was asked before is decided when the answer
-        /// comes.
+        /// Check whether our marker exists. The check is sent as a write, so the outcome of every earlier request is
+        /// final when its response arrives.
         case check
-        /// Read what the transaction that created the mark has written.
+        /// Read the record written by the transaction that created our marker.
         case readOwnRecord
     }
 
     enum Answer: Sendable {
-        /// The record after it was written.
+        /// The `Stat` of the record after the write.
         case claimed(Stat)
         case record([UInt8], Stat)
         case done
@@ -26,37 +26,37 @@ struct ItemClaim: Sendable {
 
     enum Verdict: Sendable {
         case ask(Question)
-        /// Ask later: the servers are too busy.
+        /// Send the request after a delay, because the server is overloaded.
         case askLater(Question)
-        /// - Parameter previous: The last owner, if it did not release the item.
+        /// - Parameter previous: The previous owner, if it did not release the item cleanly.
         case obtained(zxid: Int64, attempt: Int, previous: Owner?)
         case taken
-        /// The znode in the place of the record has data of another program.
+        /// The record's znode contains another application's data.
         case foreign
         case failed(RequestFailure)
     }
 
-    private(set) var question = Question.first
-    /// Whether the answer to a claim was lost, so that the item may be ours although nothing has confirmed it.
+    private(set) var operation = Question.first
+    /// Whether the response to a claim was lost, so that we may own the item without having had confirmation.
     private(set) var isDoubtful = false
-    /// The number of the attempt that the last claim would be.
+    /// The attempt number that the most recent claim request has if it succeeds.
     private(set) var attempt = 1
-    /// Whether somebody has the claim. That may be this very claim.
+    /// Whether a claim on the item is known to exist. It may be our own.
     private var isTaken = false
     private var previous: Owner?
-    private var parentsMade = 0
+    private var parentCreations = 0
 
-    private static let maximumParents = 10
+    private static let maximumParentCreations = 10
 
-    mutating func answered(_ answer: Answer) -> Verdict {
-        if case .failed(let failure) = answer { return failed(failure) }
-        switch (question, answer) {
+    mutating func answered(_ response: Answer) -> Verdict {
+        if case .failed(let failure) = response { return failed(failure) }
+        switch (operation, response) {
         case (.first, .claimed(let stat)), (.next, .claimed(let stat)):
             return .obtained(zxid: stat.mzxid, attempt: Int(stat.version), previous: previous)
         case (.makeParents, .done):
             return ask(.first)
         case (.readRecord, .record(let data, let stat)):
-            // An owner whose mark is there has the claim, too.
+            // If a marker exists, its owner also holds the claim.
             guard stat.numChildren == 0 else { return taken() }
             previous = Owner(data)
             guard previous != nil || data.isEmpty else { return .foreign }
@@ -66,18 +66,18 @@ struct ItemClaim: Sendable {
         case (.readOwnRecord, .record(_, let stat)):
             return .obtained(zxid: stat.mzxid, attempt: Int(stat.version), previous: stat.version > 1 ? previous : nil)
         default:
-            return .failed(RequestFailure(.internalInconsistency, detail: "an unexpected kind of answer"))
+            return .failed(RequestFailure(.internalInconsistency, detail: "unexpected response type"))
         }
     }
 
-    private mutating func ask(_ question: Question) -> Verdict {
-        self.question = question
-        if case .first = question {
+    private mutating func ask(_ operation: Question) -> Verdict {
+        self.operation = operation
+        if case .first = operation {
             attempt = 1
             previous = nil
         }
-        if case .next(let version) = question { attempt = Int(version) + 1 }
-        return .ask(question)
+        if case .next(let version) = operation { attempt = Int(version) + 1 }
+        return .ask(operation)
     }
 
     private mutating func taken() -> Verdict {
@@ -87,13 +87,13 @@ struct ItemClaim: Sendable {
     }
 
     private mutating func failed(_ failure: RequestFailure) -> Verdict {
-        switch question {
+        switch operation {
         case .first, .next: claimFailed(failure)
         case .check where failure.code == .noNode:
-            // The check is a write, so by this answer everything that was lost has been decided, too.
+            // The check is a write, so any request whose response was lost has a final outcome by now.
             isTaken ? .taken : ask(.first)
         case .readRecord where failure.code == .noNode: ask(.first)
-        default: again(failure)
+        default: retryIfTransient(failure)
         }
     }
 
@@ -101,23 +101,23 @@ struct ItemClaim: Sendable {
         switch (failure.code, failure.failedOperation) {
         case (.nodeExists, 0): return taken()
         case (.nodeExists, 1): return ask(.readRecord)
-        // Another owner was faster, and its attempt is over already.
+        // Another owner claimed the item first, and its attempt has already ended.
         case (.badVersion, _): return ask(.readRecord)
-        case (.noNode, 1) where question != .first: return ask(.first)
-        case (.noNode, _) where parentsMade < Self.maximumParents:
-            parentsMade += 1
+        case (.noNode, 1) where operation != .first: return ask(.first)
+        case (.noNode, _) where parentCreations < Self.maximumParentCreations:
+            parentCreations += 1
             return ask(.makeParents)
         default: break
         }
         if failure.outcomeIsUnknown { isDoubtful = true }
-        guard isDoubtful, failure.code == .connectionLost else { return again(failure) }
+        guard isDoubtful, failure.code == .connectionLost else { return retryIfTransient(failure) }
         return ask(.check)
     }
 
-    private func again(_ failure: RequestFailure) -> Verdict {
+    private func retryIfTransient(_ failure: RequestFailure) -> Verdict {
         switch failure.code {
-        case .connectionLost: .ask(question)
-        case let code where code.isBusy: .askLater(question)
+        case .connectionLost: .ask(operation)
+        case let code where code.isBusy: .askLater(operation)
         default: .failed(failure)
         }
     }

@@ -2,16 +2,18 @@
 public import ServiceLifecycle
 import ZooKeeper
 
-/// A service that runs on the one instance that leads; see ``LeaderElection/service(_:)-(()->Elected)``.
+/// A service that runs only on the instance that is currently the leader. See
+/// ``LeaderElection/service(_:)-(()->Elected)``.
 public struct ElectedService<Elected: Service>: Service {
     fileprivate let election: LeaderElection
     fileprivate let make: @Sendable (Lease) async throws -> Elected
 
-    /// Stands for election until the service group shuts down, and runs the service whenever this instance leads.
+    /// Takes part in the election until the service group shuts down, and runs the wrapped service whenever this
+    /// instance is the leader.
     ///
-    /// - Throws: What ``LeaderElection/run(isolation:file:line:_:)`` throws.
+    /// - Throws: Any error thrown by ``LeaderElection/run(isolation:file:line:_:)``.
     public func run() async throws {
-        // The options were checked when the election was created.
+        // The options were validated when the election was created.
         let election = try LeaderElection(
             election.path, client: election.client, options: election.options, leadsService: true)
         try await election.run { lease in try await make(lease).run() }
@@ -19,7 +21,7 @@ public struct ElectedService<Elected: Service>: Service {
 }
 
 extension LeaderElection {
-    /// Returns a service for a `ServiceGroup` that is part of every instance and runs on the one that leads.
+    /// Returns a service that you add to every instance's `ServiceGroup`, but that does its work only on the leader.
     ///
     /// ```swift
     /// let election = try client.election("/jobs/scheduler")
@@ -27,19 +29,20 @@ extension LeaderElection {
     /// try await group.run()
     /// ```
     ///
-    /// If the leadership is lost, the running service is cancelled, and the instance stands again. If the service
-    /// returns by itself, the instance resigns and stands again behind all others. When the group shuts down
-    /// gracefully, the service hears of it like any other, and the instance resigns when the service has ended.
+    /// If the instance loses leadership, the running service is cancelled and the instance rejoins the election. If the
+    /// service returns on its own, the instance resigns and rejoins behind all other candidates. During a graceful
+    /// shutdown, the service is notified like any other service in the group, and the instance resigns after the
+    /// service has finished.
     ///
-    /// - Parameter make: Creates the service that is to run. Called each time this instance begins to lead.
+    /// - Parameter make: Creates the service to run. It is called each time this instance becomes the leader.
     public func service<Elected: Service>(
         _ make: @escaping @Sendable () async throws -> Elected
     ) -> ElectedService<Elected> {
         ElectedService(election: self) { _ in try await make() }
     }
 
-    /// Returns a service for a `ServiceGroup`, as ``service(_:)-(()->Elected)`` does, and passes it the lease that it runs
-    /// under. Have whatever it writes to refuse an old ``Lease/fencingToken``.
+    /// Returns a service like ``service(_:)-(()->Elected)``, but passes the leader's lease to `make`. Any resource that
+    /// the service writes to should reject a stale ``Lease/fencingToken``.
     public func service<Elected: Service>(
         _ make: @escaping @Sendable (Lease) async throws -> Elected
     ) -> ElectedService<Elected> {

@@ -1,19 +1,19 @@
 public import ZooKeeper
 
-/// The leader of an election, as an observer sees it.
+/// The leader of an election, as seen by an observer.
 public struct Leader: Hashable, Sendable {
     /// The leader's znode.
     public var node: NodePath
-    /// The token that the leader leads with. It is larger than that of every earlier leader.
+    /// The leader's fencing token, which is larger than that of every earlier leader.
     public var fencingToken: FencingToken
-    /// The session that keeps the leader in office.
+    /// The ID of the session that owns the leader's znode.
     public var session: Int64
-    /// The leader's record, if it has one. Candidates of this library do.
+    /// The leader's owner record, if it has one. Candidates that use this library always write one.
     public var owner: Owner?
 
-    /// The label that the leader has for people: ``LeaderElection/Options/label``.
+    /// The leader's human-readable label, from ``LeaderElection/Options/label``.
     public var label: String? { owner?.label }
-    /// The data that the leader has for others: ``LeaderElection/Options/data``.
+    /// The data that the leader publishes, from ``LeaderElection/Options/data``.
     public var data: [UInt8] { owner?.payload ?? [] }
 
     init(_ entry: QueueEntry) {
@@ -30,13 +30,14 @@ extension Leader: CustomStringConvertible {
     public var description: String { "\(owner?.description ?? String(node.name)), token \(fencingToken)" }
 }
 
-/// A sequence of the leaders of an election: the current one, then each new one; `nil` while nobody leads.
+/// An asynchronous sequence that yields the current leader of an election, followed by each new leader. An element is
+/// `nil` when there is no leader.
 ///
-/// Only the leader's znode is watched, so candidates that come and go do not wake the reader of the sequence, unless
-/// the reader has no right to read that znode. If leaders change faster than they are read, some are skipped. The
-/// sequence goes on through lost connections and into new sessions.
+/// The sequence watches only the leader's znode, so other candidates can join and leave without waking the consumer,
+/// unless the client lacks permission to read that znode. If leaders change faster than the consumer reads them, some
+/// are skipped. The sequence continues after connection loss and session expiry.
 public struct Leaders: AsyncSequence, Sendable {
-    /// The leader at one moment; `nil` if nobody leads.
+    /// The leader at a point in time, or `nil` if there is none.
     public typealias Element = Leader?
 
     fileprivate let client: ZooKeeperClient
@@ -47,7 +48,7 @@ public struct Leaders: AsyncSequence, Sendable {
         Iterator(client: client, path: path)
     }
 
-    /// Waits for one leader after the other.
+    /// The iterator of ``Leaders``.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate struct State {
             let client: ZooKeeperClient
@@ -62,15 +63,16 @@ public struct Leaders: AsyncSequence, Sendable {
             state = State(client: client, path: path)
         }
 
-        /// Waits for a leader that differs from the last one, and returns it.
+        /// Waits until the leader differs from the previous element, and returns the new leader.
         ///
-        /// - Returns: The leader; `nil` if nobody leads. The outer optional is `nil` if the calling task is cancelled.
-        /// - Throws: A `ZooKeeperError` that cannot be retried: `closed`, `notAuthorized`, `tooManyWatches`.
+        /// - Returns: The leader. The inner optional is `nil` if there is no leader, and the outer optional is `nil` if
+        ///   the calling task is cancelled.
+        /// - Throws: A non-retriable `ZooKeeperError` with the code `closed`, `notAuthorized` or `tooManyWatches`.
         public mutating func next() async throws(ZooKeeperError) -> Leader?? {
             try await next(isolation: nil)
         }
 
-        /// The same as ``next()``, without leaving the caller's actor.
+        /// Behaves like ``next()``, but stays on the caller's actor.
         public mutating func next(
             isolation actor: isolated (any Actor)?
         ) async throws(ZooKeeperError) -> Leader?? {
@@ -85,7 +87,7 @@ public struct Leaders: AsyncSequence, Sendable {
 }
 
 extension Leaders.Iterator.State {
-    /// Reads who leads, and watches for the change that has to come before another candidate can lead.
+    /// Reads the current leader, and sets a watch that fires before any other candidate can become the leader.
     fileprivate func read() async throws(ZooKeeperError) -> (Leader?, Watch) {
         while true {
             do throws(ZooKeeperError) {
@@ -93,11 +95,11 @@ extension Leaders.Iterator.State {
                     return try await read(head)
                 }
                 let (names, watch) = try await client.childrenAndWatch(path)
-                // A candidate has come in between: watch its znode.
+                // A candidate joined between the two listings, so start again and watch its znode.
                 guard QueueNames(names).contenders.isEmpty else { continue }
                 return (nil, watch)
             } catch {
-                // The path or the leader is gone. The next read tells which.
+                // Either the path or the leader's znode was deleted. The next read determines which.
                 guard error.code == .noNode else { throw error }
             }
             let (stat, watch) = try await client.existsAndWatch(path)
@@ -113,9 +115,9 @@ extension Leaders.Iterator.State {
         } catch {
             guard error.code == .notAuthorized else { throw error }
         }
-        // Everybody may know that there is a leader, even if its record is secret. But the servers do not report the
-        // removal of a znode to clients that may not read it. So the list is watched instead, which also reports
-        // candidates that come and go.
+        // The leader's record is unreadable, but the listing still shows that there is a leader. Servers do not report
+        // the deletion of a znode to clients that cannot read it, so watch the children instead. That watch also fires
+        // when other candidates join or leave.
         let (names, watch) = try await client.childrenAndWatch(path)
         guard QueueNames(names).contenders.first == head,
             let entry = try await QueueReader.unreadable(head, at: node, client)
@@ -125,15 +127,17 @@ extension Leaders.Iterator.State {
 }
 
 extension LeaderElection {
-    /// The current leader, and the new one after each change, for candidates and everybody else. The first element
-    /// comes at once; it is `nil` if nobody leads.
+    /// A sequence of the current leader and each new leader. Both candidates and observers can use it. The first
+    /// element is delivered without waiting for a change, and is `nil` if there is no leader.
     ///
-    /// The leader is the candidate at the head of the queue. It leads, or is about to learn that it does.
+    /// The reported leader is the candidate at the head of the queue, which may not yet have been notified that it is
+    /// the leader.
     public var leaders: Leaders { Leaders(client: client, path: path) }
 
-    /// Returns the current leader; `nil` if nobody leads.
+    /// Returns the current leader, or `nil` if there is none.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized` if the path may not be listed, or what any request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list the path, or one
+    ///   of the errors common to all requests.
     public func leader() async throws(ZooKeeperError) -> Leader? {
         do throws(ZooKeeperError) {
             for name in QueueNames(try await client.children(path)).contenders {

@@ -1,8 +1,8 @@
 import Logging
 public import ZooKeeper
 
-/// Elects one leader among any number of candidates in any number of processes. The candidate that came first leads
-/// until it resigns or is gone; then the next one leads.
+/// Elects one leader from any number of candidates across processes. The earliest candidate is the leader until it
+/// resigns or its session ends, and then the next candidate takes over.
 ///
 /// ```swift
 /// var options = LeaderElection.Options()
@@ -13,27 +13,27 @@ public import ZooKeeper
 /// }
 /// ```
 ///
-/// An election is a ``DistributedLock`` that is held for a long time: it has the same queue, lease and token, and gives
-/// the same guarantees. A leader that cannot be sure any more that it leads is cancelled before the servers let the
-/// next one lead. Nobody can stop a leader that is paused, so have whatever it writes to refuse an old
-/// ``Lease/fencingToken``.
+/// An election is a ``DistributedLock`` that is held for a long time. It has the same queue, lease, fencing token and
+/// guarantees. If a leader can no longer confirm its lease, its work is cancelled before the servers can expire its
+/// session and promote the next candidate. A paused process cannot be stopped in this way, so any resource that the
+/// leader writes to should reject a stale ``Lease/fencingToken``.
 ///
-/// If a leader crashes, the next one leads when the crashed leader's session has expired: after the session timeout,
-/// plus up to one tick of the servers.
+/// If the leader crashes, the next candidate takes over when the leader's session expires, which takes the session
+/// timeout plus up to one server tick.
 public struct LeaderElection: Sendable {
-    /// What a candidate tells the others, and how it leads.
+    /// The options for a candidate, including the information that it publishes.
     public struct Options: Sendable {
-        /// A description of the program for people, at most 4096 bytes; see ``Owner/label``.
+        /// A human-readable description of the application. The limit is 4096 bytes. See ``Owner/label``.
         public var label: String?
-        /// Data for others, which they see when this candidate leads: an address, for example. At most 65536 bytes.
+        /// Data that observers see while this candidate is the leader, such as its address. The limit is 65536 bytes.
         public var data: [UInt8] = []
-        /// The rights on the candidate's znode, and on the election's path if that is created.
+        /// The ACL for the candidate's znode, and for the election's path if the path has to be created.
         public var acl: [ACL] = [.open]
-        /// Whether to lead only with a confirmed lease, as with ``DistributedLock/Options/waitsForConfirmedLease``. On
-        /// by default: the twelfth of a session timeout that this takes matters little to a leader that leads for a
-        /// long time.
+        /// Whether leadership requires a confirmed lease. See ``DistributedLock/Options/waitsForConfirmedLease``. The
+        /// default is `true`, because the delay of about 1/12 of the session timeout is negligible for a long-running
+        /// leader.
         public var waitsForConfirmedLease = true
-        /// The longest time that one candidate may lead without a break; see ``DistributedLock/Options/maximumHold``.
+        /// The maximum length of one leadership term. See ``DistributedLock/Options/maximumHold``.
         public var maximumTerm: Duration?
 
         /// Creates the default options.
@@ -44,9 +44,9 @@ public struct LeaderElection: Sendable {
     public let options: Options
     private let lock: DistributedLock
 
-    /// The path of the election, below which each candidate has a znode.
+    /// The path of the election. Each candidate has a znode under it.
     public var path: NodePath { lock.path }
-    /// The client by which this candidate stands.
+    /// The client whose session owns this candidate's znode.
     public var client: ZooKeeperClient { lock.client }
 
     /// Creates an election at `path`.
@@ -56,7 +56,7 @@ public struct LeaderElection: Sendable {
         try self.init(path, client: client, options: options, leadsService: false)
     }
 
-    /// - Parameter leadsService: Whether the body is a service, which hears by itself of the shutdown of its group.
+    /// - Parameter leadsService: Whether the body is a service, which observes its group's shutdown itself.
     init(
         _ path: NodePath, client: ZooKeeperClient, options: Options, leadsService: Bool
     ) throws(ZooKeeperError) {
@@ -72,20 +72,21 @@ public struct LeaderElection: Sendable {
         lock = try DistributedLock(path, client: client, configuration: configuration)
     }
 
-    // MARK: Leading
+    // MARK: Leadership
 
-    /// Waits until this candidate leads, and runs `body` while it does. To resign, return from `body`. To let the
-    /// next candidate lead even sooner, call ``Lease/resign()`` right before that: it does not end `body`. A shutdown
-    /// of the client cancels `body`.
+    /// Waits until this candidate becomes the leader, and then runs `body`.
+    ///
+    /// To resign, return from `body`. To hand over slightly earlier, call ``Lease/resign()`` just before you return.
+    /// That call does not cancel `body`. Shutting down the client does cancel it.
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait for the leadership; `nil` for no limit.
-    ///   - isolation: The actor that `body` runs on: that of the caller.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    ///   - body: What to do while this candidate leads. Receives the lease.
-    /// - Throws: What ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` throws, such as
-    ///   ``LockError/lost(_:_:token:)`` if the leadership was lost.
+    ///   - timeout: The maximum time to wait for leadership, or `nil` for no limit.
+    ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    ///   - body: The work to perform as the leader. It receives the lease.
+    /// - Throws: The same errors as ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, including
+    ///   ``LockError/lost(_:_:token:)`` if leadership is lost.
     public func withLeadership<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -96,10 +97,10 @@ public struct LeaderElection: Sendable {
         try await campaign(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
-    /// Waits until this candidate leads. It leads until ``Lease/resign()``, or until the lease is lost; see
-    /// ``Lease/events``.
+    /// Waits until this candidate becomes the leader. It remains the leader until you call ``Lease/resign()`` or the
+    /// lease is lost. Use ``Lease/events`` to detect a loss.
     ///
-    /// - Throws: What ``DistributedLock/acquire(timeout:onPosition:file:line:)`` throws.
+    /// - Throws: The same errors as ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
     public func campaign(
         timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease {
@@ -108,20 +109,21 @@ public struct LeaderElection: Sendable {
         return lease
     }
 
-    /// Stands for election again and again, and runs `lead` whenever this candidate leads, until the calling task is
-    /// cancelled. This takes the whole life of a service, so give it a task of its own.
+    /// Takes part in the election until the calling task is cancelled, and runs `lead` each time this candidate becomes
+    /// the leader. The call typically lasts for the lifetime of a service, so run it in its own task.
     ///
-    /// If the leadership is lost, `lead` is cancelled. When it has ended, the candidate stands again, with a new token.
-    /// If `lead` returns by itself, the candidate resigns, and stands again behind all others. If the calling task is
-    /// cancelled, or the client or the task's service shuts down, `lead` is cancelled, too, and this method returns
-    /// when `lead` has ended and the candidate has resigned.
+    /// - If leadership is lost, `lead` is cancelled. After it finishes, the candidate rejoins the election with a new
+    ///   token.
+    /// - If `lead` returns on its own, the candidate resigns and rejoins behind all other candidates.
+    /// - If the calling task is cancelled, or the client or the task's service shuts down, `lead` is cancelled. This
+    ///   method returns after `lead` has finished and the candidate has resigned.
     ///
-    /// After a term of less than a second, the candidate pauses before it stands again. The pause starts at 50 ms and
-    /// doubles with each consecutive short term, up to 5 s. The third short term in a row logs a warning.
+    /// After a term of less than a second, the candidate pauses before it rejoins. The pause starts at 50 ms and
+    /// doubles with each consecutive short term, up to 5 s. The third consecutive short term logs a warning.
     ///
-    /// - Throws: What `lead` throws, except what it throws because it was cancelled, and except a
-    ///   ``LockError/lost(_:_:token:)`` of this election. ``LockError/session(_:)`` if it is useless to stand again:
-    ///   rights are missing, or the client is closed.
+    /// - Throws: Any error thrown by `lead`, except errors caused by its cancellation and a
+    ///   ``LockError/lost(_:_:token:)`` for this election. Throws ``LockError/session(_:)`` if rejoining cannot succeed
+    ///   because a permission is missing or the client is closed.
     public func run(
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -136,19 +138,19 @@ public struct LeaderElection: Sendable {
                 elected = .now
                 try await lease.run(
                     { lease in
-                        // Another candidate of this client may have resigned for the shutdown, and made room for this
-                        // one.
+                        // This candidate may have been elected only because another candidate on the same client
+                        // resigned for the shutdown.
                         guard !isShuttingDown else { return }
                         do {
                             try await lead(lease)
                         } catch  where lease.lossByNow() != nil {
-                            // Whatever `lead` throws on its way out says no more than that it was cancelled.
+                            // The lease is lost, so treat any error from `lead` as a result of its cancellation.
                             reportLateError(error)
                             throw CancellationError()
                         }
                     }, isolation: isolation)
             } catch LockError.lost(path, _, token: _) {
-                // The candidate stands again.
+                // Rejoin the election.
             } catch  where (Task.isCancelled || isShuttingDown) && error.saysNoMoreThanCancelled {
                 return
             } catch LockError.session(let error) where error.code == .closed && isShuttingDown {
@@ -162,15 +164,15 @@ public struct LeaderElection: Sendable {
 
     /// Returns after `pause`, or earlier if the task is cancelled, a shutdown begins or the session ends.
     private func wait(for pause: Duration) async {
-        let isOver = Promise<Void>()
-        let timer = TimerThread.shared.schedule(at: .now + pause) { isOver.resolve(()) }
+        let wakeUp = Promise<Void>()
+        let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
-        let stopObserving = client.onShutdownOrSessionEnd { isOver.resolve(()) }
+        let stopObserving = client.onShutdownOrSessionEnd { wakeUp.resolve(()) }
         defer { stopObserving() }
         await ServiceShutdown.whileObserved {
-            _ = await isOver.valueUnlessCancelled()
+            _ = await wakeUp.valueUnlessCancelled()
         } onShutdown: {
-            isOver.resolve(())
+            wakeUp.resolve(())
         }
     }
 
@@ -206,13 +208,13 @@ public struct LeaderElection: Sendable {
         if case LockError.lost(path, _, _) = error { return }
         guard !error.saysNoMoreThanCancelled else { return }
         client.configuration.logger.report(
-            .notice, "a leader that had lost the leadership ended with an error",
+            .notice, "the leader's work threw an error after leadership was lost",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])
     }
 }
 
 extension Lease {
-    /// Steps down and lets the next candidate lead. The same as ``release()``.
+    /// Resigns so that the next candidate can become the leader. Equivalent to ``release()``.
     public func resign() async {
         await release()
     }

@@ -16,7 +16,7 @@ struct TermBackoff {
         return min(Self.firstPause * (1 << min(shortTerms - 1, 10)), Self.longestPause)
     }
 
-    /// Whether the latest term calls for a warning: the third short term in a row, and every 60th after that, which is
-    /// about every five minutes.
+    /// Whether to log a warning for the latest term. This is `true` for the third consecutive short term and every 60th
+    /// after that, which is about every five minutes.
     var shouldWarn: Bool { shortTerms % 60 == 3 }
 }

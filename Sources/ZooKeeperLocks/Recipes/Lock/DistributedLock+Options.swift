@@ -1,59 +1,72 @@
 public import ZooKeeper
 
 extension DistributedLock {
-    /// The settings of a lock. Most other recipes have the same ones.
+    /// The options for a lock. Most other recipes use the same options.
     public struct Options: Sendable {
-        /// A description of the program for others who look at the queue, at most 4096 bytes; see ``Owner/label``.
+        /// A description of the application, shown to clients that inspect the queue. The limit is 4096 bytes. See
+        /// ``Owner/label``.
         public var label: String?
-        /// Data for others who look at the queue, in any format that they agree on: an address, for example. At most
-        /// 65536 bytes; see ``Owner/payload``. Everybody who lists the queue reads it.
+        /// Application-defined data, such as an address, for clients that inspect the queue. The limit is 65536 bytes,
+        /// and every client that inspects the queue downloads it. See ``Owner/payload``.
         public var payload: [UInt8]?
-        /// The rights on the contender's znode, and on the lock's path if it is created. Missing parents of the path
-        /// are created open to everybody, so that one private lock does not shut out all others there. To keep a parent
-        /// to yourself, create it first (`ZooKeeperClient.ensureExists`). If an existing path
-        /// does not grant enough rights, the error says which one is missing.
+        /// The ACL for the contender's znode, and for the lock's path if the path has to be created.
+        ///
+        /// Missing parent znodes are created with an open ACL, so that one private lock does not block other clients
+        /// from using the same parent. To restrict a parent, create it first with `ZooKeeperClient.ensureExists`. If an
+        /// existing path denies a required permission, the error identifies that permission.
         public var acl = QueueConfiguration.openACL
-        /// Whether the lock is granted, and held, only under a lease that a second proof has confirmed.
+        /// Whether the lock requires a *confirmed* lease, which is backed by a second quorum write. If `true`, the lock
+        /// is granted only after that write, and is held only while the confirmed lease is valid.
         ///
-        /// Otherwise, a session that was idle is granted a free lock in one round trip, under a *provisional* lease.
-        /// That is sound as long as the leader's pings and the followers' relays together are late by less than a third
-        /// of the session timeout, minus half a tick. A confirmed lease tolerates either delay, up to 0.3 of the
-        /// timeout. With a `tickTime` in the client's configuration, leases are longer, and you should count on a
-        /// twelfth in all. The confirmation takes about a twelfth of the session timeout, and no time for a contender
-        /// that has been next in line for a plain lock for that long.
+        /// By default, an idle session acquires a free lock in one round trip under a *provisional* lease, which is
+        /// backed by a single quorum write. A provisional lease is safe as long as the ZooKeeper leader's pings and the
+        /// followers' reports of session activity are delayed, in total, by less than 1/3 of the session timeout minus
+        /// half a tick. A confirmed lease tolerates either delay up to 0.3 times the session timeout. If the client's
+        /// configuration specifies `tickTime`, leases are longer, and you should assume a total tolerance of only 1/12
+        /// of the session timeout.
+        ///
+        /// Confirmation takes about 1/12 of the session timeout (0.83 s by default). It adds no delay for a contender
+        /// that has already been next in line for a plain lock for that long.
         public var waitsForConfirmedLease = false
-        /// The longest time that one holder may keep the lock, one second or more; `nil` for no limit.
+        /// The maximum time for which one holder may keep the lock, or `nil` for no limit. Must be at least one second.
         ///
-        /// The time counts from the grant, even while the caller's actor is busy and has not noticed the grant. A
-        /// holder that is alive but stuck is warned when a tenth of the time is left (``LeaseEvent/holdEnds(_:)``). At
-        /// the end of the time its lease is lost, and its body is cancelled, or not begun. After another tenth of the
-        /// time its znode is deleted, whether the holder has stopped or not. If the tasks of a process take turns, each
-        /// turn is limited instead: the znode stays, and the next turn begins with a larger token.
+        /// The time is measured from the grant, even if the caller's actor is busy and has not yet seen the grant. A
+        /// holder that is alive but stuck goes through three stages:
+        ///
+        /// 1. At 90% of the limit, it receives the warning ``LeaseEvent/holdEnds(_:)``.
+        /// 2. At the limit, its lease is lost and its body is cancelled. A body that has not started is not run.
+        /// 3. At 110% of the limit, its znode is deleted, whether or not the holder has stopped.
+        ///
+        /// If the tasks of a process take turns (see ``fairness``), the limit applies to each turn instead. The znode
+        /// is kept, and the next turn starts with a larger fencing token.
         public var maximumHold: Duration?
-        /// Whether a `withLock` inside the body of another `withLock` of the same lock joins its lease, instead of
-        /// failing. Both locks need this option, the same path and the same client.
+        /// Whether a `withLock` call nested in another `withLock` on the same lock joins the outer lease instead of
+        /// failing. Both lock values must have this option, the same path and the same client.
         ///
-        /// The same applies to the two sides of a ``DistributedReadWriteLock`` and to the permits of a
-        /// ``DistributedSemaphore``. A ``MultiLock`` and a ``StripedLock`` refuse this option.
+        /// The option also applies to both sides of a ``DistributedReadWriteLock`` and to the permits of a
+        /// ``DistributedSemaphore``. ``MultiLock`` and ``StripedLock`` reject it.
         ///
-        /// Whether a call is inside a body is decided by a task-local value. So tasks that the body starts
-        /// (`async let`, a group, `Task { }`; not `Task.detached`) join too, one at a time, in the order in which they
-        /// ask. They exclude each other, but not the body that started them. The lock is released when the outermost
-        /// body and everything that has joined have ended, including tasks that the body does not await. A lease that
-        /// has ended is never joined: a task that comes later, or was still waiting to join, enters the queue like
-        /// everybody else. Joining a lease that was lost while its body still runs throws
-        /// ``LockError/lost(_:_:token:)``.
+        /// Nesting is tracked with a task-local value, so tasks that the body starts with `async let`, a task group or
+        /// `Task { }` also join the lease. Tasks started with `Task.detached` do not. Tasks join one at a time, in the
+        /// order of their requests. They exclude each other, but they do not exclude the body that started them. The
+        /// lock is released when the outermost body and every call that joined it have finished, including calls in
+        /// tasks that the body does not await.
         ///
-        /// ``acquire(timeout:onPosition:file:line:)`` and ``tryAcquire(file:line:)`` neither join nor are joined, since
-        /// their leases are not bound to a body. Two tasks that have joined and wait for each other wait for ever, as
-        /// with any lock.
+        /// A lease that has ended is never joined. A task that arrives later, or that was still waiting to join, enters
+        /// the queue as a new contender. If the lease was lost but its body is still running, an attempt to join it
+        /// throws ``LockError/lost(_:_:token:)``.
+        ///
+        /// ``acquire(timeout:onPosition:file:line:)`` and ``tryAcquire(file:line:)`` never join a lease, and their
+        /// leases cannot be joined, because those leases are not tied to a body. As with any lock, two joining tasks
+        /// that wait for each other deadlock.
         public var isReentrant = false
-        /// The naming of the contender's znode, for programs that use another library on the same path.
+        /// The naming scheme for the contender's znode. Set it to share the path with applications that use another
+        /// library.
         public var naming = ContenderNaming.curator
-        /// Whether a release waits for the servers.
+        /// Whether releasing the lock waits for the server's response.
         public var release = Release.awaited
-        /// Whether the tasks of all processes are served in the order in which they ask, or the tasks of this process
-        /// share one place in the queue and take turns.
+        /// Whether tasks are served in FIFO order across all processes, or the tasks of this process share one position
+        /// in the queue and take turns.
         public var fairness = Fairness.strict
 
         /// Only the soak test sets this, to verify that its checker detects the injected bug.
@@ -63,60 +76,62 @@ extension DistributedLock {
         public init() {}
     }
 
-    /// Whether ``Lease/release()``, and with it the end of a `withLock`, waits until the servers have removed the
+    /// Whether ``Lease/release()``, and therefore the end of a `withLock` call, waits until the server has deleted the
     /// znode.
     ///
-    /// The znode is removed in either case, however often the connection is lost in the meantime. If the process ends
-    /// first, the znode is removed with the session. The next holder never begins before the body has ended.
+    /// In both modes, the client retries the deletion after every connection loss. If the process exits first, the
+    /// znode is deleted when the session ends. `withLock` starts the release only after the body has finished, so a
+    /// voluntary release never lets the next holder overlap the body.
     public enum Release: Hashable, Sendable {
-        /// The release waits for the servers, for at most a second if they do not answer.
+        /// The release waits for the server's response, for up to one second.
         case awaited
-        /// The release does not wait. Without competition, an acquire and a release then take half the time. Requests
-        /// that the caller makes next through the same client are executed after the removal; others may still see the
-        /// lock held at that moment.
+        /// The release returns without waiting, which halves the time of an uncontended acquire and release. Later
+        /// requests through the same client are executed after the deletion, but other clients may briefly still see
+        /// the lock as held.
         case background
     }
 
-    /// The order in which tasks are served: first come, first served among all processes, or among the tasks of this
-    /// process first.
+    /// The order in which tasks are served: FIFO across all processes, or with priority for the tasks of this process.
     public enum Fairness: Hashable, Sendable {
-        /// The task that asks first is served first, among all tasks of all processes. Each acquire is a contender of
-        /// its own.
+        /// Tasks are served in FIFO order across all processes. Each acquire is a separate contender.
         case strict
-        /// The tasks of this process share one contender and take turns in memory: first come, first served among
-        /// themselves, and without asking a server. This is the bounded unfair mode, for locks that many tasks of a few
-        /// processes want all the time.
+        /// The tasks of this process share one contender and pass the lock among themselves in FIFO order, without
+        /// contacting a server. Each task's hold of the lock is called a *turn*. This mode allows a bounded amount of
+        /// unfairness, and suits locks that are in constant demand by many tasks in a few processes.
         ///
-        /// There is one contender for each client and path. It is shared by locks of the same client that have the same
-        /// path and the same options, apart from ``Options/maximumHold`` and ``Options/isReentrant``. So you can create
-        /// a lock where you need it, and drop it after each use.
+        /// There is one contender for each client and path. Lock values share it if they have the same client, path and
+        /// options, ignoring ``Options/maximumHold`` and ``Options/isReentrant``. You can therefore create a lock value
+        /// where you need it and discard it after each use.
         ///
-        /// **The bound.** As long as nobody else is in the queue, the process keeps the lock for as many turns as its
-        /// tasks want. If somebody else is, the znode is given back after at most `maxConsecutive` turns, and the
-        /// process queues again at the end, with its tasks in their order:
+        /// **Bound on unfairness.** While no other contender is in the queue, the process keeps the lock for as many
+        /// turns as its tasks request. If another contender is waiting, the process deletes its znode after at most
+        /// `maxConsecutive` turns and rejoins at the back of the queue. Its tasks keep their order. In detail:
         ///
-        /// - A process that had to wait for others has at most `maxConsecutive` turns with that znode, whether or not
-        ///   the others come again. So the bound is exact between processes that want the lock all the time.
-        /// - A process that found nobody ahead has at most `maxConsecutive` turns until it has looked at the queue.
-        ///   Contenders that were there by then wait for at most `maxConsecutive` turns, counted from the first.
-        /// - A watch reports contenders that come later. From then on there are at most `maxConsecutive` turns,
-        ///   including the one that is under way.
+        /// - A process that had to wait for the lock gets at most `maxConsecutive` turns with that znode, whether or
+        ///   not the other processes queue again. The bound is therefore exact between processes that request the lock
+        ///   continuously.
+        /// - A process that found the lock free gets at most `maxConsecutive` turns before it checks the queue.
+        ///   Contenders that have joined by then wait for at most `maxConsecutive` turns, counted from the first turn.
+        /// - A watch notifies the process of contenders that join later. After the notification, the process gets at
+        ///   most `maxConsecutive` turns, including the one in progress.
         ///
-        /// In the worst case, a newcomer waits until the server has reported it, and then for `maxConsecutive` turns.
-        /// The report usually takes about a millisecond, during which any number of short turns may pass. Without a
-        /// connection, nothing is reported until the connection is back or the lease is over. A turn takes as long as
-        /// its body does; ``Options/maximumHold`` limits it.
+        /// In the worst case, a new contender waits until the holding process is notified, and then for
+        /// `maxConsecutive` turns. The notification usually takes about a millisecond, during which any number of short
+        /// turns can run. A disconnected process receives no notification, so its turns can continue until it
+        /// reconnects or its lease expires. A turn lasts as long as its body runs. Use ``Options/maximumHold`` to limit
+        /// it.
         ///
-        /// **Linger.** After the last turn, the znode is kept for the time `linger`, with a watch on the queue. Taking
-        /// the lock again in that time needs no round trip. If somebody else comes, the znode is given back at once, so
-        /// the newcomer waits only for one more event and one more deletion. With a `linger` of zero, the znode is
-        /// given back as soon as no task of this process waits. As for any lock that is held, the session goes on
-        /// proving that it is alive.
+        /// **Linger.** After the last turn, the process keeps its znode for the `linger` duration and watches the
+        /// queue. Acquiring the lock again during that time needs no round trip. If another contender joins, the
+        /// process deletes its znode immediately, so the only extra delay for that contender is one watch event and one
+        /// deletion. With a `linger` of zero, the znode is deleted as soon as no task in this process is waiting. While
+        /// the process lingers, the session keeps sending heartbeats, as it does for any held lock.
         ///
-        /// The ``FencingToken`` is a pair: the znode's `czxid` and the turn, which increases by one with each turn.
+        /// In this mode, the ``FencingToken`` is a pair: the znode's `czxid` and a turn number, which increases by one
+        /// with each turn.
         ///
-        /// - `maxConsecutive`: 1 or more.
-        /// - `linger`: Zero or more.
+        /// - `maxConsecutive`: Must be at least 1.
+        /// - `linger`: Must not be negative.
         case perProcess(maxConsecutive: Int, linger: Duration = .zero)
     }
 }

@@ -1,9 +1,11 @@
 import ZooKeeper
 
 extension DistributedLock {
-    /// Asks the holder to give up the lock. Its lease reports the request (``LeaseEvent/revocationRequested(_:)``), and
-    /// the holder decides what to do. This method returns as soon as the request is written into the holder's znode.
-    /// See ``ZooKeeper/ZooKeeperClient/revoke(_:reason:)``.
+    /// Asks the holder to release the lock.
+    ///
+    /// The holder's lease reports ``LeaseEvent/revocationRequested(_:)``, and the holder decides how to respond. This
+    /// method returns as soon as the request has been written to the holder's znode. See
+    /// ``ZooKeeper/ZooKeeperClient/revoke(_:reason:)``.
     ///
     /// ```swift
     /// if let holder = try await lock.revoke(reason: "deploying") {
@@ -12,13 +14,14 @@ extension DistributedLock {
     /// ```
     ///
     /// - Parameters:
-    ///   - token: The contender to ask, which may also be one that waits; `nil` for the one at the head of the queue. A
-    ///     process whose tasks take turns is asked as a whole: the task that has the turn is told, and the process
-    ///     queues again after that turn.
-    ///   - reason: The reason, for people; at most ``RevocationRequest/maximumReasonLength`` bytes.
-    /// - Returns: The contender that was asked; `nil` if the lock is free, or has just been given up.
-    /// - Throws: ``LockError/noContender(_:token:holder:)`` if no contender in the queue has `token`;
-    ///   ``LockError/notRevocable(_:_:)``; ``LockError/session(_:)`` if ZooKeeper refuses; ``LockError/cancelled(_:)``.
+    ///   - token: The token of the contender to ask, which can be a waiter, or `nil` for the contender at the head of
+    ///     the queue. If the tasks of a process take turns, the request applies to the whole process: the task that has
+    ///     the current turn is notified, and the process rejoins the queue after that turn.
+    ///   - reason: A human-readable reason of at most ``RevocationRequest/maximumReasonLength`` bytes.
+    /// - Returns: The contender that was asked, or `nil` if the lock is free or has just been released.
+    /// - Throws: ``LockError/noContender(_:token:holder:)`` if no contender in the queue has `token`,
+    ///   ``LockError/notRevocable(_:_:)`` if the contender does not support revocation, ``LockError/session(_:)`` if
+    ///   ZooKeeper rejects a request, or ``LockError/cancelled(_:)``.
     @discardableResult
     public func revoke(token: FencingToken? = nil, reason: String? = nil) async throws(LockError) -> QueueEntry? {
         let entry: QueueEntry?
@@ -27,17 +30,17 @@ extension DistributedLock {
         return entry
     }
 
-    /// Takes the lock, or a place in its queue, away from the contender that has `token`. If another contender holds
-    /// the lock by now, that one is not touched. See ``ZooKeeper/ZooKeeperClient/break(_:)``.
+    /// Forcibly removes the contender that has `token`, whether it holds the lock or is waiting. If the lock has since
+    /// passed to another contender, the new holder is not affected. See ``ZooKeeper/ZooKeeperClient/break(_:)``.
     ///
     /// - Parameters:
-    ///   - token: The token as shown by ``Lease/fencingToken``, ``QueueEntry/fencingToken`` or `zklock ls`. A token
-    ///     with a ``FencingToken/turn`` names the process, whichever turn it has by now: all of its turns share one
-    ///     znode.
-    ///   - grace: How long to wait for the contender to go by itself.
-    /// - Returns: The contender that has lost its place; `nil` if it has gone by itself in the meantime.
-    /// - Throws: ``LockError/noContender(_:token:holder:)`` if no contender in the queue has `token`;
-    ///   ``LockError/session(_:)`` if ZooKeeper refuses; ``LockError/cancelled(_:)``.
+    ///   - token: The token, as reported by ``Lease/fencingToken``, ``QueueEntry/fencingToken`` or `zklock ls`. A token
+    ///     with a ``FencingToken/turn`` identifies the whole process, regardless of its current turn, because all of
+    ///     its turns share one znode.
+    ///   - grace: How long to wait for the contender to leave voluntarily before removing it.
+    /// - Returns: The contender that was removed, or `nil` if it left voluntarily first.
+    /// - Throws: ``LockError/noContender(_:token:holder:)`` if no contender in the queue has `token`,
+    ///   ``LockError/session(_:)`` if ZooKeeper rejects a request, or ``LockError/cancelled(_:)``.
     @discardableResult
     public func `break`(
         token: FencingToken, after grace: Duration = .zero
@@ -49,15 +52,15 @@ extension DistributedLock {
     }
 
     private func contender(with token: FencingToken) async throws(LockError) -> QueueEntry {
-        let queue: QueueSnapshot
-        do throws(ZooKeeperError) { queue = try await client.queue(of: path) } catch { throw LockError(error, path) }
-        guard let entry = queue.entry(with: token) else {
-            throw .noContender(path, token: token, holder: queue.holder)
+        let snapshot: QueueSnapshot
+        do throws(ZooKeeperError) { snapshot = try await client.queue(of: path) } catch { throw LockError(error, path) }
+        guard let entry = snapshot.entry(with: token) else {
+            throw .noContender(path, token: token, holder: snapshot.holder)
         }
         return entry
     }
 
-    /// Returns the contender at the head of the queue, without reading the records of all others.
+    /// Returns the contender at the head of the queue, without reading the other contenders' records.
     private func head() async throws(LockError) -> QueueEntry? {
         do throws(ZooKeeperError) {
             for name in QueueNames(try await client.children(path)).contenders {

@@ -1,6 +1,6 @@
 public import ZooKeeper
 
-/// A fair lock across processes and machines. Contenders are served in the order in which they ask.
+/// A fair mutual-exclusion lock that works across processes and machines. Contenders acquire it in FIFO order.
 ///
 /// ```swift
 /// let lock = try client.lock("/shop/sku-1")
@@ -9,33 +9,34 @@ public import ZooKeeper
 /// }
 /// ```
 ///
-/// The lock is a value without state of its own, so any number of tasks may use it. Each acquire is a contender of its
-/// own, so tasks of one process exclude each other, too. With ``Options/fairness`` they can share one contender and
-/// take turns. Unless the lock is ``Options/isReentrant``, a body that requests its own lock again gets
+/// The lock is a stateless value, so any number of tasks can share it. Each acquire is a separate contender, which
+/// means that tasks in the same process also exclude each other. Set ``Options/fairness`` to let them share one
+/// contender and take turns. Unless ``Options/isReentrant`` is set, a body that requests a lock it already holds gets
 /// ``LockError/wouldDeadlock(_:_:)``, or times out if it passed a timeout.
 ///
-/// A free lock is taken in one round trip, by two requests that are sent together: one enters the queue, the other
-/// lists it. A client that takes the same lock again and again, and has had it to itself, saves the second request: the
-/// number in the answer to the first shows that nobody has come in between. If somebody has come after all, in the
-/// fifth of a second since the last release, entering takes a second round trip.
+/// Acquiring a free lock takes one round trip, in which the client sends two requests together: one creates the
+/// contender's znode, and the other lists the queue. A client that repeatedly acquires the same lock without contention
+/// skips the listing, because the new znode's sequence number shows that no other contender has joined. This fast path
+/// applies for 200 ms after a release. If another contender did join during that time, entering the queue takes a
+/// second round trip.
 ///
-/// The lock's path becomes a container znode. It is created when it is first needed, and removed by the server when it
-/// has been empty for a while. Missing parents are created in the same way, but open to everybody, whatever the rights
-/// on the lock are.
+/// The lock's path is a container znode. It is created on first use, and the server deletes it after it has been empty
+/// for a while. Missing parent znodes are also created as containers, but with an open ACL, regardless of the lock's
+/// ACL.
 ///
-/// - Important: Choose paths for things that last: a shop, a table, one of a few thousand customers. Servers remove
-///   some 10,000 containers a minute (`znode.container.maxPerMinute`), and a program that locks another path for each
-///   order or request creates them faster than that. Use a ``StripedLock`` in that case: it has a lock for each key,
-///   over a fixed number of paths.
+/// - Important: Use lock paths for long-lived resources, such as a shop, a table or one of a few thousand customers.
+///   The servers delete about 10,000 containers per minute (`znode.container.maxPerMinute`), and an application that
+///   locks a new path for each order or request can create them faster than that. For such keys, use a ``StripedLock``,
+///   which maps any number of keys to a fixed number of paths.
 public struct DistributedLock: Sendable {
     /// The path of the lock.
     public var path: NodePath { entrance.path }
     /// The client whose session holds the lock.
     public var client: ZooKeeperClient { entrance.client }
-    /// The settings that the lock was created with.
+    /// The options that the lock was created with.
     public var options: Options { Options(entrance.configuration) }
     let entrance: QueueEntrance
-    /// Set if the tasks of this process take turns.
+    /// The shared contender, if the tasks of this process take turns.
     private let share: ProcessTurns.Share?
 
     /// Creates a lock at `path`.
@@ -55,24 +56,24 @@ public struct DistributedLock: Sendable {
 
     // MARK: Acquire and release
 
-    /// Waits for the lock. The contender enters the queue at its end, in one round trip, and is granted the lock when
-    /// everybody ahead is gone.
+    /// Waits until the lock is acquired. The contender joins the back of the queue in one round trip, and is granted
+    /// the lock when all contenders ahead of it have left.
     ///
-    /// The wait survives lost connections. If the session expires in the meantime, the place in the queue is lost with
-    /// it, and the wait goes on from the end of the queue in the next session.
+    /// The wait survives connection loss. If the session expires, the contender loses its position and rejoins at the
+    /// back of the queue in the next session.
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait in all, however often the contender is woken; `nil` for no limit. Zero
-    ///     takes the lock only if it is free.
-    ///   - onPosition: Called when the contender enters the queue, and whenever it has looked at the queue again. Runs
-    ///     on a thread of the client and must not block.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Throws: ``LockError/timedOut(_:ahead:holder:)``; ``LockError/cancelled(_:)`` if the calling task is cancelled;
-    ///   ``LockError/wouldDeadlock(_:_:)`` if there is no timeout and the caller runs in a body that holds the lock;
-    ///   ``LockError/session(_:)`` if ZooKeeper refuses, for example because a right is missing. In each case nothing
-    ///   is left in the queue when this throws. Only if the connection is lost, or the server takes more than a second,
-    ///   does the removal go on in the background.
+    ///   - timeout: The maximum total time to wait, or `nil` for no limit. Wake-ups do not restart the timeout. With a
+    ///     timeout of zero, the lock is acquired only if it is free.
+    ///   - onPosition: Called when the contender joins the queue and each time it reads the queue again. It runs on one
+    ///     of the client's threads and must not block.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the timeout elapses, ``LockError/cancelled(_:)`` if the
+    ///   calling task is cancelled, ``LockError/wouldDeadlock(_:_:)`` if there is no timeout and the caller is inside a
+    ///   body that holds the lock, or ``LockError/session(_:)`` if ZooKeeper rejects a request, for example because a
+    ///   permission is missing. The contender's znode is deleted before the error is thrown. If the connection is lost
+    ///   or the server takes more than a second, the deletion continues in the background instead.
     public func acquire(
         timeout: Duration? = nil,
         onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
@@ -86,30 +87,30 @@ public struct DistributedLock: Sendable {
             share, entrance, timeout: timeout, onPosition: onPosition, file: file, line: line)
     }
 
-    /// Takes the lock if it is free; otherwise returns `nil`. Waits for no other contender, only for the server's
-    /// answer.
+    /// Acquires the lock if it is free, and returns `nil` otherwise. This method waits for the server's response, but
+    /// not for other contenders.
     ///
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, and ``LockError/session(_:)`` if there is no
-    ///   answer within the client's request timeout.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` except `timedOut`, or
+    ///   ``LockError/session(_:)`` if the server does not respond within the client's request timeout.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
-    /// Waits for the lock for at most `timeout`; returns `nil` if it was not obtained by then. Use
-    /// ``acquire(timeout:onPosition:file:line:)`` to learn who was ahead.
+    /// Waits up to `timeout` for the lock, and returns `nil` if it is not acquired in time. To find out which contender
+    /// held the lock, use ``acquire(timeout:onPosition:file:line:)`` instead.
     ///
     /// ```swift
     /// guard let lease = try await lock.tryAcquire(timeout: .seconds(5)) else { return }
     /// ```
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait in all. Zero takes the lock only if it is free. The result is also `nil`
-    ///     if no server could be reached in that time; with zero, ``LockError/session(_:)`` is thrown after the request
-    ///     timeout instead.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`. A wait that a
-    ///   shutdown ends throws ``LockError/session(_:)`` with the code `closed`.
+    ///   - timeout: The maximum total time to wait. The result is also `nil` if no server can be reached in that time.
+    ///     With a timeout of zero, the lock is acquired only if it is free, and the call throws
+    ///     ``LockError/session(_:)`` if no server responds within the request timeout.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`. If a shutdown
+    ///   interrupts the wait, the error is ``LockError/session(_:)`` with the code `closed`.
     public func tryAcquire(
         timeout: Duration, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
@@ -122,21 +123,24 @@ public struct DistributedLock: Sendable {
 
     /// Runs `body` while holding the lock.
     ///
-    /// The body runs on the caller's actor and may use its state, captured variables and values that are not
-    /// `Sendable`. It has a task of its own: if the lock is lost, the body is cancelled, and only the body. If the lock
-    /// is lost before the body has begun, because the caller's actor was busy, the body is not run. The lock is
-    /// released when the body has ended, never before.
+    /// The body runs on the caller's actor, so it can use the actor's state, captured variables and non-`Sendable`
+    /// values. It runs in its own task, and losing the lock cancels only that task. If the lock is lost before the body
+    /// starts because the caller's actor was busy, the body is not run.
+    ///
+    /// This method releases the lock only after the body has finished. The lock can still be lost earlier, for example
+    /// if the session expires, so pass the lease's fencing token to the protected resource.
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait for the lock; `nil` for no limit. It does not limit the body.
-    ///   - isolation: The actor that `body` runs on: that of the caller.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    ///   - body: What to do while the lock is held. Receives the lease.
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws; what `body` throws;
-    ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body had ended, and the body threw no error of
-    ///   its own (a `CancellationError` does not count). If the calling task is cancelled, the body is cancelled, and
-    ///   this method returns or throws what the body does.
+    ///   - timeout: The maximum time to wait for the lock, or `nil` for no limit. It does not limit how long the body
+    ///     runs.
+    ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    ///   - body: The work to perform while the lock is held. It receives the lease.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`. Throws
+    ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body finished, unless the body threw an error
+    ///   other than `CancellationError`. Cancelling the calling task cancels the body, and this method then passes on
+    ///   the body's result or error.
     public func withLock<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -147,9 +151,9 @@ public struct DistributedLock: Sendable {
         try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
-    /// Runs `body` while holding the lock if the lock is free; otherwise returns `nil` without running it.
+    /// Runs `body` while holding the lock, if the lock is free. Otherwise, returns `nil` without running `body`.
     ///
-    /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except `timedOut`.
     public func withLockIfAvailable<R>(
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -159,23 +163,25 @@ public struct DistributedLock: Sendable {
         try await withLockIfAvailable(timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding the lock if it is obtained within `timeout`; otherwise returns `nil` without running
-    /// it.
+    /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil` without
+    /// running `body`.
     ///
     /// ```swift
     /// let isSold = try await lock.withLockIfAvailable(timeout: .seconds(2)) { lease in
     ///     try await stock.sell(token: lease.fencingToken)
     /// }
-    /// if isSold == nil { print("too many ask for it now") }
+    /// if isSold == nil { print("the lock is busy; try again later") }
     /// ```
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait, as in ``tryAcquire(timeout:file:line:)``. It does not limit the body.
-    ///   - isolation: The actor that `body` runs on: that of the caller.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    ///   - body: What to do while the lock is held. Receives the lease.
-    /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this lock.
+    ///   - timeout: The maximum time to wait, as in ``tryAcquire(timeout:file:line:)``. It does not limit how long the
+    ///     body runs.
+    ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    ///   - body: The work to perform while the lock is held. It receives the lease.
+    /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting for
+    ///   this lock.
     public func withLockIfAvailable<R>(
         timeout: Duration,
         isolation: isolated (any Actor)? = #isolation,
@@ -193,8 +199,8 @@ public struct DistributedLock: Sendable {
             return QueueEntrance.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
         }
         return try await entrance.joinOrAcquire(timeout: timeout, file: file, line: line) {
-            rest, _ async throws(LockError) in
-            try await acquire(timeout: rest, file: file, line: line)
+            remaining, _ async throws(LockError) in
+            try await acquire(timeout: remaining, file: file, line: line)
         }
     }
 }

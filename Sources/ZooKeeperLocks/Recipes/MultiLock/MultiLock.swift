@@ -1,6 +1,7 @@
 public import ZooKeeper
 
-/// Several locks that are taken together: all of them or none, and without deadlocks, in whatever order they are named.
+/// A set of locks that are acquired atomically. Multi-locks do not deadlock with each other, regardless of the order in
+/// which their paths are listed.
 ///
 /// ```swift
 /// let accounts = try client.multiLock(["/accounts/17", "/accounts/4"])
@@ -9,44 +10,44 @@ public import ZooKeeper
 /// }
 /// ```
 ///
-/// One transaction enters all queues, in one round trip. The number of that transaction orders this contender against
-/// every other one, in the same way in all queues. A contender that is ahead of another one in one queue is ahead of it
-/// in every queue that both are in, so nobody waits in a circle. The lease begins when this contender is at the head of
-/// every queue. A contender that wants just one of the locks (``DistributedLock``, or another library) queues with it
-/// as with any other.
+/// A single transaction adds the contender to every queue in one round trip. The transaction ID (zxid) orders
+/// contenders consistently: if one contender is ahead of another in one queue, it is ahead in every queue that they
+/// share, so no cycle of waiters can form. The lease starts when the contender is at the head of every queue. A
+/// contender that needs only one of the locks, such as a ``DistributedLock`` or a client of another library, treats the
+/// multi-lock as an ordinary contender.
 ///
-/// There is no deadlock as long as each task takes all locks that it needs *in one go, while it holds nothing*. So a
-/// multi-lock does not join an existing lease. It is not reentrant: a body that requests it while holding one of the
-/// locks gets ``LockError/wouldDeadlock(_:_:)``, or times out if it passed a timeout.
+/// Deadlocks are prevented only if each task acquires all of its locks *in one call, while holding no other lock*. A
+/// multi-lock is therefore not reentrant and never joins an existing lease. A body that requests it while holding one
+/// of its locks gets ``LockError/wouldDeadlock(_:_:)``, or times out if it passed a timeout.
 ///
-/// All znodes of the lease have the same ``Lease/fencingToken``, the number of the transaction. In each queue it is
-/// larger than the token of every earlier holder. If one of the locks is lost, the whole lease is lost.
-/// ``Lease/proveHeld()`` and ``Lease/guard(_:)`` cover all of the locks; ``Lease/path`` and ``Lease/node`` name the
-/// first.
+/// All of the lease's znodes have the same ``Lease/fencingToken``, which is the transaction ID. In each queue, it is
+/// larger than the token of every earlier holder. If any lock is lost, the whole lease is lost. ``Lease/proveHeld()``
+/// and ``Lease/guard(_:)`` cover all of the locks, while ``Lease/path`` and ``Lease/node`` refer to the first one.
 public struct MultiLock: Sendable {
-    /// The settings of the locks; the same as those of a single one.
+    /// The options for a multi-lock, which are the same as for ``DistributedLock``.
     public typealias Options = DistributedLock.Options
 
-    /// The paths of the locks, each once, in the order in which they were named.
+    /// The paths of the locks, in the order given and without duplicates.
     public let paths: [NodePath]
     /// The client whose session holds the locks.
-    public var client: ZooKeeperClient { entrance.client }
-    /// The settings that the multi-lock was created with.
-    public var options: Options { Options(entrance.configuration) }
-    private let entrance: QueueEntrance
+    public var client: ZooKeeperClient { queue.client }
+    /// The options that the multi-lock was created with.
+    public var options: Options { Options(queue.configuration) }
+    private let queue: QueueEntrance
     private let stripes: (path: NodePath, layout: StripeLayout)?
 
-    /// The largest number of paths that one multi-lock can take.
+    /// The maximum number of paths in one multi-lock.
     public static let maximumPaths = 1000
 
-    /// Creates a lock that takes the locks at `paths` together.
+    /// Creates a multi-lock that acquires the locks at `paths` atomically.
     ///
     /// - Parameters:
-    ///   - paths: At least one path. A path that is named twice is locked once.
-    ///   - client: The client in whose sessions the contenders stand.
-    ///   - options: The settings of every contender.
-    /// - Throws: `ZooKeeperError` with the code `invalidArgument` (no path, more than ``maximumPaths``, the root, or
-    ///   a reentrant lock), `invalidPath`, or `dataTooLarge` if the transaction would be too large for a server.
+    ///   - paths: One or more lock paths. Duplicates are ignored.
+    ///   - client: The client whose session owns the contenders' znodes.
+    ///   - options: The options that apply to every contender.
+    /// - Throws: `ZooKeeperError` with the code `invalidArgument` if `paths` is empty, contains the root or has more
+    ///   than ``maximumPaths`` entries, or if `options` enables reentrancy or per-process fairness. The code is
+    ///   `invalidPath` for an invalid path, and `dataTooLarge` if the transaction would be too large for a server.
     public init(
         _ paths: [NodePath], client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
@@ -57,20 +58,23 @@ public struct MultiLock: Sendable {
         _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?, client: ZooKeeperClient,
         options: Options, operation: String
     ) throws(ZooKeeperError) {
-        func refuse(_ detail: String) -> ZooKeeperError {
+        func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: operation, path: stripes?.path, detail: detail)
         }
         var known: Set<NodePath> = []
         self.paths = paths.filter { known.insert($0).inserted }
-        guard let first = self.paths.first else { throw refuse("nothing to lock: name at least one") }
+        guard let first = self.paths.first else {
+            throw invalidArgument("nothing to lock; pass at least one path or key")
+        }
         guard self.paths.count <= Self.maximumPaths else {
-            throw refuse("\(self.paths.count) locks at once: take at most \(Self.maximumPaths)")
+            throw invalidArgument(
+                "requested \(self.paths.count) locks, which exceeds the limit of \(Self.maximumPaths)")
         }
         guard !options.isReentrant else {
-            throw refuse("joining an existing lease could cause deadlocks: set `isReentrant` to false")
+            throw invalidArgument("joining an existing lease could cause deadlocks; set `isReentrant` to false")
         }
         guard options.fairness == .strict else {
-            throw refuse("taking turns within a process could cause deadlocks: set `fairness` to `.strict`")
+            throw invalidArgument("taking turns within a process could cause deadlocks; set `fairness` to `.strict`")
         }
         let configuration = QueueConfiguration(options)
         let policy = QueuePolicy(claim: .exclusive, naming: options.naming)
@@ -78,72 +82,72 @@ public struct MultiLock: Sendable {
             _ = try QueueEntrance(
                 path, client: client, configuration: configuration, policy: policy, operation: operation)
         }
-        entrance = try QueueEntrance(
+        queue = try QueueEntrance(
             first, client: client, configuration: configuration, policy: policy, operation: operation)
         self.stripes = stripes
-        // This transaction is as large as the one that will be sent.
+        // Validate a placeholder transaction that has the same size as the real one.
         let operations = MultiLockMachine.entry(
             self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(configuration),
             acl: options.acl)
-        if let flaw = Request.commit(operations).flaw {
+        if let problem = Request.commit(operations).flaw {
             throw ZooKeeperError(
-                flaw.code, operation: operation,
-                path: flaw.failedOperation.map { self.paths[min($0, self.paths.count - 1)] },
-                detail: "\(self.paths.count) locks at once: \(flaw.detail)")
+                problem.code, operation: operation,
+                path: problem.failedOperation.map { self.paths[min($0, self.paths.count - 1)] },
+                detail: "cannot acquire \(self.paths.count) locks in one transaction: \(problem.detail)")
         }
     }
 
     // MARK: Acquire and release
 
-    /// Waits for all locks. The contender enters all queues at their ends, and is granted the locks when everybody
-    /// ahead is gone in every queue.
+    /// Waits until all of the locks are acquired. The contender joins the back of every queue, and is granted the locks
+    /// when no contender is ahead of it in any queue.
     ///
-    /// Free locks are granted in one round trip, however many there are. The wait survives lost connections. If the
-    /// session expires in the meantime, or somebody deletes one of the znodes, all places are given up and taken again
-    /// together, at the ends of the queues.
+    /// Any number of free locks are acquired in one round trip. The wait survives connection loss. If the session
+    /// expires or another client deletes one of the contender's znodes, the contender leaves all queues and atomically
+    /// rejoins them at the back.
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait in all, however many locks there are and however often the contender is
-    ///     woken; `nil` for no limit. Zero takes the locks only if all of them are free.
-    ///   - onPosition: Called for each queue when the contender enters it, and whenever it has looked at that queue
-    ///     again. Runs on a thread of the client and must not block.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` with the path of a lock that was not obtained;
-    ///   ``LockError/cancelled(_:)`` if the calling task is cancelled; ``LockError/session(_:)`` if ZooKeeper refuses,
-    ///   for example because a right is missing on one of the paths. In each case nothing is left in any queue when
-    ///   this throws. Only if the connection is lost, or the server takes more than a second, does the removal go on in
-    ///   the background.
+    ///   - timeout: The maximum total time to wait for all of the locks, or `nil` for no limit. Wake-ups do not restart
+    ///     the timeout. With a timeout of zero, the locks are acquired only if all of them are free.
+    ///   - onPosition: Called for each queue when the contender joins it and each time it reads that queue again. It
+    ///     runs on one of the client's threads and must not block.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` with the path of a lock that was not acquired,
+    ///   ``LockError/cancelled(_:)`` if the calling task is cancelled, or ``LockError/session(_:)`` if ZooKeeper
+    ///   rejects a request, for example because a permission is missing on one of the paths. The contender's znodes are
+    ///   deleted before the error is thrown. If the connection is lost or the server takes more than a second, the
+    ///   deletion continues in the background instead.
     public func acquire(
         timeout: Duration? = nil,
         onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        let plan = try WaitPlan(entrance, paths: paths, timeout: timeout)
-        return try await entrance.wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
+        let plan = try WaitPlan(queue, paths: paths, timeout: timeout)
+        return try await queue.wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
     private func contender(_ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?) -> Contender {
         let onlyIfAvailable = plan.timeout == .zero
         let driver = MultiLockDriver(
-            entrance, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
-        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
+            queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
+        return Contender(queue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
-    /// Takes all locks if all of them are free; otherwise returns `nil`. Waits for no other contender, only for the
-    /// servers' answers.
+    /// Acquires the locks if all of them are free, and returns `nil` otherwise. This method waits for the server's
+    /// responses, but not for other contenders.
     ///
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, and ``LockError/session(_:)`` if there is no
-    ///   answer within the client's request timeout.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` except `timedOut`, or
+    ///   ``LockError/session(_:)`` if the server does not respond within the client's request timeout.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
-    /// Waits for all locks for at most `timeout`; returns `nil` if they were not obtained by then. See
+    /// Waits up to `timeout` for all of the locks, and returns `nil` if they are not acquired in time. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`.
     public func tryAcquire(
         timeout: Duration, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
@@ -152,12 +156,11 @@ public struct MultiLock: Sendable {
         }
     }
 
-    /// Runs `body` while holding all locks. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` in
-    /// all respects.
+    /// Runs `body` while holding all of the locks. Behaves like
+    /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws; what `body` throws;
-    ///   ``LockError/lost(_:_:token:)`` if one of the locks was lost in the meantime and the body ended without an
-    ///   error of its own.
+    /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`. Throws
+    ///   ``LockError/lost(_:_:token:)`` if any of the locks was lost and the body did not throw its own error.
     public func withLocks<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -168,9 +171,9 @@ public struct MultiLock: Sendable {
         try await acquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
-    /// Runs `body` while holding all locks if all of them are free; otherwise returns `nil` without running it.
+    /// Runs `body` while holding the locks, if all of them are free. Otherwise, returns `nil` without running `body`.
     ///
-    /// - Throws: What ``withLocks(timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``withLocks(timeout:isolation:file:line:_:)``, except `timedOut`.
     public func withLocksIfAvailable<R>(
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -180,10 +183,11 @@ public struct MultiLock: Sendable {
         try await withLocksIfAvailable(timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding all locks if they are obtained within `timeout`; otherwise returns `nil` without
-    /// running it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    /// Runs `body` while holding the locks, if all of them are acquired within `timeout`. Otherwise, returns `nil`
+    /// without running `body`. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``withLocks(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of these locks.
+    /// - Throws: Any error thrown by ``withLocks(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting
+    ///   for these locks.
     public func withLocksIfAvailable<R>(
         timeout: Duration,
         isolation: isolated (any Actor)? = #isolation,
@@ -196,7 +200,7 @@ public struct MultiLock: Sendable {
 }
 
 extension ZooKeeperClient {
-    /// Returns a lock that takes the locks at `paths` together.
+    /// Returns a multi-lock that acquires the locks at `paths` atomically.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument` or `dataTooLarge`.
     public func multiLock(

@@ -1,7 +1,7 @@
 import Locking
 public import ZooKeeper
 
-/// A fair lock across processes and machines that many contenders may hold for reading, or one for writing.
+/// A fair read-write lock that works across processes and machines. It can be held by many readers or by one writer.
 ///
 /// ```swift
 /// let catalogue = try client.readWriteLock("/shop/catalogue")
@@ -11,45 +11,48 @@ public import ZooKeeper
 /// }
 /// ```
 ///
-/// Contenders are served in the order in which they ask: a reader waits for every writer ahead of it, a writer for
-/// everybody ahead. So a steady stream of readers does not keep writers out, nor the other way round. Each contender
-/// watches only the one that it waits for; for a reader that is the nearest writer.
+/// Contenders are served in FIFO order. A reader waits for every writer ahead of it, and a writer waits for every
+/// contender ahead of it, so neither readers nor writers can starve. Each contender watches only the contender that it
+/// is waiting for. For a reader, that is the nearest writer ahead of it.
 ///
-/// The queue and its names are those of Apache Curator's `InterProcessReadWriteLock` (`_c_<uuid>-__READ__<number>`,
-/// `-__WRIT__`), so both may use one path. With ``ContenderNaming/kazoo`` they are those of kazoo's `ReadLock` and
-/// `WriteLock`. A ``DistributedLock`` on the same path is one more writer.
+/// The queue and znode names (`_c_<uuid>-__READ__<number>` and `-__WRIT__`) match Apache Curator's
+/// `InterProcessReadWriteLock`, so both libraries can share a path. With ``ContenderNaming/kazoo``, they match kazoo's
+/// `ReadLock` and `WriteLock`. A ``DistributedLock`` on the same path acts as a writer.
 ///
-/// With ``DistributedLock/Options/isReentrant`` a `withLock` inside the body of another one joins its lease: a reader
-/// joins a reader or a writer, a writer joins a writer. Without that option, and always for a writer inside a reader, a
-/// call that would wait for itself is refused at once, with ``LockError/wouldDeadlock(_:_:)``:
+/// With ``DistributedLock/Options/isReentrant``, a nested `withLock` call joins the outer lease. A reader can join a
+/// reader or a writer, but a writer can join only a writer. Without that option, and always for a writer nested in a
+/// reader, a call that would wait for itself immediately throws ``LockError/wouldDeadlock(_:_:)``. This applies when
+/// the body of a `withLock` call requests:
 ///
-/// - asking for the write lock inside the body of a `withLock` that holds either lock;
-/// - asking for the read lock inside the body of a `withLock` that holds the write lock;
-/// - asking for the read lock inside the body of a `withLock` that holds the read lock, if a writer waits in between.
+/// - the write lock while it holds either lock;
+/// - the read lock while it holds the write lock;
+/// - the read lock while it holds the read lock, if a writer is queued between the two requests.
 ///
-/// A task that was started inside such a body counts as inside as long as the body's lease is held, since the body may
-/// be waiting for it. Use a detached task for work that the body does not wait for. A writer becomes a reader with
-/// ``Lease/downgrade()``. A reader cannot become a writer, since two readers that want to would wait for each other.
+/// A task started by the body counts as nested for as long as the body's lease is held, because the body might be
+/// waiting for that task. Use a detached task for work that the body does not wait for.
 ///
-/// Like a ``DistributedLock``, the lock is a value without state of its own.
+/// A writer can become a reader by calling ``Lease/downgrade()``. A reader cannot be upgraded to a writer, because two
+/// readers that both tried to upgrade would deadlock.
+///
+/// Like ``DistributedLock``, this type is a stateless value.
 public struct DistributedReadWriteLock: Sendable {
-    /// The settings of both sides; the same as those of a lock.
+    /// The options for both sides of the lock, which are the same as for ``DistributedLock``.
     public typealias Options = DistributedLock.Options
 
     /// The path of the lock.
     public let path: NodePath
     /// The client whose session holds the lock.
     public let client: ZooKeeperClient
-    /// The settings that the lock was created with.
+    /// The options that the lock was created with.
     public let options: Options
-    /// The lock for reading, which readers can hold together. Its ``Lease/fencingToken`` tells leases apart, but does
-    /// not fence, since valid holders overlap.
+    /// The read lock, which multiple readers can hold concurrently. Its ``Lease/fencingToken`` identifies a lease, but
+    /// cannot be used for fencing because valid holders overlap.
     public let readLock: Side
-    /// The lock for writing, which one writer holds alone. Its ``Lease/fencingToken`` is larger than that of every
+    /// The write lock, which one writer holds exclusively. Its ``Lease/fencingToken`` is larger than that of every
     /// earlier holder.
     public let writeLock: Side
 
-    /// Creates a read/write lock at `path`.
+    /// Creates a read-write lock at `path`.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
@@ -68,20 +71,23 @@ public struct DistributedReadWriteLock: Sendable {
                 operation: "write lock"))
     }
 
-    /// One of the two ways to hold a ``DistributedReadWriteLock``.
+    /// The read side or the write side of a ``DistributedReadWriteLock``.
     public struct Side: Sendable {
         let entrance: QueueEntrance
 
-        /// Waits for the lock. Works like ``DistributedLock/acquire(timeout:onPosition:file:line:)`` in all respects.
+        /// Waits until the lock is acquired. Behaves like ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
         ///
         /// - Parameters:
-        ///   - timeout: The longest time to wait in all; `nil` for no limit. Zero takes the lock only if it is free.
-        ///   - onPosition: Called when the contender enters the queue, and whenever it has looked at the queue again.
-        ///     Runs on a thread of the client and must not block. A reader may hold with others ahead of it.
-        ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-        ///   - line: The line of the call, for the same.
-        /// - Throws: What a ``DistributedLock`` throws; ``LockError/wouldDeadlock(_:_:)`` inside the body of a
-        ///   `withLock` of the same lock.
+        ///   - timeout: The maximum total time to wait, or `nil` for no limit. With a timeout of zero, the lock is
+        ///     acquired only if it is available.
+        ///   - onPosition: Called when the contender joins the queue and each time it reads the queue again. It runs on
+        ///     one of the client's threads and must not block. A reader can hold the lock while other readers are ahead
+        ///     of it.
+        ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+        ///   - line: The caller's line, which is logged with `file`.
+        /// - Throws: Any error thrown by ``DistributedLock/acquire(timeout:onPosition:file:line:)``, or
+        ///   ``LockError/wouldDeadlock(_:_:)`` if the call is nested in a `withLock` on the same lock and would wait
+        ///   for itself.
         public func acquire(
             timeout: Duration? = nil,
             onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
@@ -91,24 +97,25 @@ public struct DistributedReadWriteLock: Sendable {
             guard let outer = enclosingLease else {
                 return try await entrance.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
             }
-            try refuse(outer)
-            // Only a try: a contender in the way may wait for the outer lease.
+            try checkNesting(in: outer)
+            // Do not wait: a contender that blocks this request may itself be waiting for the outer lease.
             if let lease = try await entrance.tryAcquire(file: file, line: line) { return lease }
             throw .wouldDeadlock(
                 entrance.path,
-                "this task already holds the read lock, and a writer in between waits for it: use the outer lease")
+                "this task already holds the read lock, and a queued writer is waiting for it; use the outer lease")
         }
 
-        /// Takes the lock if it is free; otherwise returns `nil`. See ``DistributedLock/tryAcquire(file:line:)``.
+        /// Acquires the lock if it is available, and returns `nil` otherwise. See
+        /// ``DistributedLock/tryAcquire(file:line:)``.
         public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
-            if let outer = enclosingLease { try refuse(outer) }
+            if let outer = enclosingLease { try checkNesting(in: outer) }
             return try await entrance.tryAcquire(file: file, line: line)
         }
 
-        /// Waits for the lock for at most `timeout`; returns `nil` if it was not obtained by then. See
+        /// Waits up to `timeout` for the lock, and returns `nil` if it is not acquired in time. See
         /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
         ///
-        /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws, except `timedOut`.
+        /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`.
         public func tryAcquire(
             timeout: Duration, file: String = #fileID, line: Int = #line
         ) async throws(LockError) -> Lease? {
@@ -117,11 +124,11 @@ public struct DistributedReadWriteLock: Sendable {
             }
         }
 
-        /// Runs `body` while holding the lock. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``
-        /// in all respects.
+        /// Runs `body` while holding the lock. Behaves like
+        /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
         ///
-        /// - Throws: What ``acquire(timeout:onPosition:file:line:)`` throws; what `body` throws;
-        ///   ``LockError/lost(_:_:token:)``.
+        /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`, or
+        ///   ``LockError/lost(_:_:token:)`` if the lock is lost.
         public func withLock<R>(
             timeout: Duration? = nil,
             isolation: isolated (any Actor)? = #isolation,
@@ -132,10 +139,10 @@ public struct DistributedReadWriteLock: Sendable {
             try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
         }
 
-        /// Runs `body` while holding the lock if it can be obtained at once; otherwise returns `nil` without running
-        /// it.
+        /// Runs `body` while holding the lock, if the lock is available immediately. Otherwise, returns `nil` without
+        /// running `body`.
         ///
-        /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+        /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except `timedOut`.
         public func withLockIfAvailable<R>(
             isolation: isolated (any Actor)? = #isolation,
             file: String = #fileID,
@@ -147,10 +154,11 @@ public struct DistributedReadWriteLock: Sendable {
             }?.run(body, isolation: isolation)
         }
 
-        /// Runs `body` while holding the lock if it is obtained within `timeout`; otherwise returns `nil` without running
-        /// it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+        /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil`
+        /// without running `body`. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
         ///
-        /// - Throws: What ``withLock(timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this lock.
+        /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting
+        ///   for this lock.
         public func withLockIfAvailable<R>(
             timeout: Duration,
             isolation: isolated (any Actor)? = #isolation,
@@ -167,86 +175,87 @@ public struct DistributedReadWriteLock: Sendable {
             timeout: Duration?, onlyIfAvailable: Bool = false, file: String, line: Int
         ) async throws(LockError) -> QueueEntrance.BodyLease {
             try await entrance.joinOrAcquire(timeout: timeout, file: file, line: line) {
-                rest, _ async throws(LockError) in
-                guard onlyIfAvailable else { return try await acquire(timeout: rest, file: file, line: line) }
-                // A reader inside a reader is told that the lock is not available, rather than that it would wait for
-                // itself.
+                remaining, _ async throws(LockError) in
+                guard onlyIfAvailable else { return try await acquire(timeout: remaining, file: file, line: line) }
+                // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
+                // `wouldDeadlock`.
                 if let lease = try await tryAcquire(file: file, line: line) { return lease }
                 throw .timedOut(entrance.path, ahead: nil, holder: nil)
             }
         }
 
-        /// The innermost lease on either side of this lock whose body the current task runs in, or was started from.
+        /// The innermost lease on either side of this lock whose body contains or started the current task.
         private var enclosingLease: Lease? {
             EnclosingLeases(of: entrance.client).leases(on: entrance.path).last {
                 $0.claim == .read || $0.claim == .write
             }
         }
 
-        private func refuse(_ outer: Lease) throws(LockError) {
+        private func checkNesting(in outer: Lease) throws(LockError) {
             switch (outer.claim, entrance.policy.claim) {
             case (.read, .read): return
             case (.read, _):
                 throw .wouldDeadlock(
                     entrance.path,
-                    "a reader cannot become a writer: release the read lock first, "
-                        + "or take the write lock from the start and downgrade()")
+                    "a read lock cannot be upgraded to a write lock; release the read lock first, "
+                        + "or acquire the write lock first and call downgrade() later")
             case (_, .read):
                 throw .wouldDeadlock(
-                    entrance.path, "this task already holds the write lock: downgrade() that lease to read")
+                    entrance.path,
+                    "this task already holds the write lock; call downgrade() on that lease to get the read lock")
             default:
                 throw .wouldDeadlock(
-                    entrance.path, "this task already holds the write lock: use the outer lease")
+                    entrance.path, "this task already holds the write lock; use the outer lease")
             }
         }
     }
 }
 
 extension Lease {
-    /// The claim of the lease. It changes when a writer becomes a reader.
+    /// The lease's current claim, which changes when a writer downgrades to a reader.
     var claim: Claim { contender.state.withLock { $0.grant?.claim } ?? contender.entrance.policy.claim }
 
-    /// Turns a held write lock into a read lock. Nobody else can write in between.
+    /// Atomically converts a held write lock into a read lock, so that no other writer can acquire the lock in between.
     ///
-    /// One transaction puts a reader's znode into the writer's place, ahead of everybody who waits. Readers right
-    /// behind it may then enter, while the next writer also waits for this lease. Do not write any more once you call
-    /// this, since others may be reading. The lease stays the same, with its ``fencingToken`` and everything that was
-    /// begun under it; only its ``node`` changes. It is released once.
+    /// A single transaction replaces the writer's znode with a reader's znode, ahead of all waiters. Readers directly
+    /// behind it can then acquire the lock, while the next writer still waits for this lease. Stop writing before you
+    /// call this method, because other clients may start reading. The lease keeps its ``fencingToken``, and work
+    /// started under it continues. Only its ``node`` changes, and you still release it only once.
     ///
-    /// The downgrade goes on through lost connections, until it is done or the lease is over. Cancelling the calling
-    /// task does not end it early.
+    /// The downgrade is retried after connection loss until it completes or the lease ends. Cancelling the calling task
+    /// does not interrupt it.
     ///
-    /// - Throws: ``LockError/lost(_:_:token:)`` or ``LockError/released(_:)`` if the lease is over.
-    ///   ``LockError/session(_:)`` with `invalidArgument` if the lease is not that of a write lock, is already a
-    ///   reader's, has joined another lease, or has the naming ``ContenderNaming/kazoo``, since kazoo has no downgrade.
-    ///   ``LockError/session(_:)`` also if ZooKeeper refuses, for example because the right to create is missing: the
-    ///   lock is then still held for writing.
+    /// - Throws: ``LockError/lost(_:_:token:)`` or ``LockError/released(_:)`` if the lease has ended. Throws
+    ///   ``LockError/session(_:)`` with `invalidArgument` if the lease is not a write lease, has already been
+    ///   downgraded, has joined another lease, or uses ``ContenderNaming/kazoo``, because kazoo does not support
+    ///   downgrades. Also throws ``LockError/session(_:)`` if ZooKeeper rejects the transaction, for example because
+    ///   the `create` permission is missing. In that case, the write lock is still held.
     public func downgrade() async throws(LockError) {
         try checkHeld()
         guard !isNested else {
             throw .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "downgrade", path: node,
-                    detail: "this lease has joined another one, whose body may go on writing: downgrade that one"))
+                    detail: "this lease joined an outer lease whose body may still write; downgrade the outer lease"))
         }
         let result = await contender.downgrade()
         guard case .failure(let failure) = result else { return }
         try checkHeld()
-        // Somebody may have deleted the writer's znode, although no event has reported it yet.
+        // Another client may have deleted the writer's znode, even though no watch event has arrived yet.
         if failure.code == .noNode { throw .lost(path, .nodeDeleted, token: fencingToken) }
-        let refusal =
+        let reported =
             failure.code == .invalidArgument
             ? RequestFailure(
                 .invalidArgument,
                 detail:
-                    "only the lease of a write lock can be downgraded, only once, and not with the naming `.kazoo`")
+                    "only a write lease can be downgraded, only once, and not with `.kazoo` naming")
             : failure
-        throw .session(refusal.error(operation: "downgrade", path: node))
+        throw .session(reported.error(operation: "downgrade", path: node))
     }
 }
 
 extension ZooKeeperClient {
-    /// Returns the read/write lock at `path`.
+    /// Returns the read-write lock at `path`.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`.
     public func readWriteLock(

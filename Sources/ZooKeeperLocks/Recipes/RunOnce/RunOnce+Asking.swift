@@ -1,15 +1,15 @@
 import ZooKeeper
 
-/// Asks the servers for a result and for its age.
+/// Reads the stored result and determines its age.
 extension RunOnce {
-    /// Asks again while the servers do not answer.
+    /// Runs `operation`, and retries it while the servers do not respond.
     func ask<R>(
-        _ patience: Patience, _ question: () async throws(ZooKeeperError) -> R
+        _ retry: Patience, _ operation: () async throws(ZooKeeperError) -> R
     ) async throws(LockError) -> R {
-        try await patience.ask(about: path, lock: lock.path, question)
+        try await retry.ask(about: path, lock: lock.path, operation)
     }
 
-    // MARK: The result
+    // MARK: Reading the result
 
     func look() async throws(ZooKeeperError) -> RunOnceView {
         do throws(ZooKeeperError) {
@@ -21,51 +21,51 @@ extension RunOnce {
         }
     }
 
-    /// Does the same for a caller that may write the result next.
+    /// Reads the result on behalf of a caller that may overwrite it.
     ///
-    /// - Throws: Also `invalidArgument` if the znode has data of another program.
+    /// - Throws: `invalidArgument` if the znode contains another application's data, or any error from the read.
     func lookForOwn() async throws(ZooKeeperError) -> RunOnceView {
-        let view = try await look()
-        guard view.isForeign else { return view }
+        let snapshot = try await look()
+        guard snapshot.isForeign else { return snapshot }
         throw ZooKeeperError(
             .invalidArgument, operation: "run once", path: result,
-            detail: "this znode has data that is not a result, and is not overwritten: use another path, or delete it")
+            detail: "the znode contains unrecognized data and was not overwritten; delete it or use another path")
     }
 
     func judged(
-        _ view: RunOnceView, _ judgement: RunOnceJudgement
+        _ snapshot: RunOnceView, _ evaluator: RunOnceJudgement
     ) async throws(ZooKeeperError) -> RunOnceJudgement.Verdict {
-        var isOver = false
-        if judgement.dependsOnTime(view), let life = judgement.timeToLive {
-            isOver = try await hasPassed(life, since: view.moment)
+        var isExpired = false
+        if evaluator.dependsOnTime(snapshot), let duration = evaluator.timeToLive {
+            isExpired = try await hasPassed(duration, since: snapshot.moment)
         }
-        return judgement.verdict(on: view, isOver: isOver)
+        return evaluator.verdict(on: snapshot, isOver: isExpired)
     }
 
-    // MARK: Its age
+    // MARK: Expiry
 
-    /// Returns whether `life` has passed since a write. Asks the servers for the time only if that is necessary.
-    private func hasPassed(_ life: Duration, since write: ServerClock.Moment) async throws(ZooKeeperError) -> Bool {
+    /// Returns whether `duration` has passed since `write`. Reads the server time only if necessary.
+    private func hasPassed(_ duration: Duration, since write: ServerClock.Moment) async throws(ZooKeeperError) -> Bool {
         let clock = client.serverClock
-        if let isOver = clock.hasPassed(life, since: write) { return isOver }
+        if let isExpired = clock.hasPassed(duration, since: write) { return isExpired }
         do throws(ZooKeeperError) {
             if !clock.isSecret(below: result) {
                 try await readClock()
-                return clock.hasPassed(life, since: write) ?? true
+                return clock.hasPassed(duration, since: write) ?? true
             }
         } catch {
             switch error.code {
-            // The result is gone.
+            // The result was deleted.
             case .noNode: return true
             case .notAuthorized, .nodeExists: clock.keepSecret(below: result)
             default: throw error
             }
         }
         let age = Owner.milliseconds - write.time
-        return age < -ServerClock.tolerance || .milliseconds(age) >= life
+        return age < -ServerClock.tolerance || .milliseconds(age) >= duration
     }
 
-    /// Reads the servers' clock. Tries again while a server is busy or not ready, until the request timeout.
+    /// Reads the server time. Retries until the request timeout while the server is busy or not ready.
     private func readClock() async throws(ZooKeeperError) {
         let limit = ContinuousClock.now + client.configuration.requestTimeout
         while true {
@@ -79,11 +79,12 @@ extension RunOnce {
         }
     }
 
-    /// Notes when a result was stored, so that the process that stored it need not ask for the time.
+    /// Records the timestamp of a result that this process stored, which saves reading the server time later.
     ///
-    /// - Parameter results: The results of the transaction that stored it.
+    /// - Parameter results: The results of the transaction that stored the result.
     func noteTime(of results: [Transaction.Result], sentAt begin: ContinuousClock.Instant) {
-        // Where the transaction had to wait for a connection, nobody knows when it was executed.
+        // If the transaction was slow, for example because it waited for a connection, the local time at which it ran
+        // is unknown.
         guard options.timeToLive != nil, .now - begin < .milliseconds(ServerClock.tolerance),
             let stat = results.lazy.compactMap({ if case .set(let stat) = $0 { stat } else { nil } }).first
         else { return }

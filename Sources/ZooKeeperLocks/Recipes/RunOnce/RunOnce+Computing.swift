@@ -6,24 +6,25 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// What the process does that has the turn to compute.
+/// Computes and publishes the result while holding the lock.
 extension RunOnce {
-    /// The number of lost connections after which a result is not sent again: it may be the reason why the servers
-    /// close them.
-    private static let maximumLosses = 5
-    /// The longest description of an error that is shared, in UTF-8 bytes.
-    private static let maximumDescription = 4096
+    /// The number of connection losses after which the client stops resending a result, because the result itself may
+    /// be causing the server to close the connection.
+    private static let maximumConnectionLosses = 5
+    /// The maximum length of a shared error description, in UTF-8 bytes.
+    private static let maximumDescriptionLength = 4096
 
     func run(
-        _ compute: (Lease) async throws -> [UInt8], _ judgement: RunOnceJudgement, _ lease: Lease
+        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceJudgement, _ lease: Lease
     ) async throws -> [UInt8] {
         while true {
-            // The previous process may have left a result.
-            let view = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in try await lookForOwn() }
-            let verdict = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in
-                try await judged(view, judgement)
+            // The previous holder may already have stored a result.
+            let snapshot = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in try await lookForOwn()
             }
-            if let value = try value(of: verdict) { return value }
+            let decision = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+                try await judged(snapshot, evaluator)
+            }
+            if let value = try value(of: decision) { return value }
             let bytes: [UInt8]
             do {
                 bytes = try await compute(lease)
@@ -32,39 +33,40 @@ extension RunOnce {
                 }
             } catch {
                 if options.failure == .share, !Task.isCancelled, !error.saysNoMoreThanCancelled {
-                    // If this fails, the waiters compute. The caller must see its own error.
-                    _ = try? await publish(.failure(Self.description(of: error)), over: view, lease)
+                    // If publishing fails, the waiters compute the result themselves. Either way, rethrow the original
+                    // error.
+                    _ = try? await publish(.failure(Self.description(of: error)), replacing: snapshot, lease)
                 }
                 throw error
             }
-            if try await publish(.value(bytes), over: view, lease) { return bytes }
+            if try await publish(.value(bytes), replacing: snapshot, lease) { return bytes }
         }
     }
 
     private static func description(of error: any Error) -> String {
         var text = "\(error)"
-        while text.utf8.count > maximumDescription { text = String(text.prefix(text.count * 3 / 4)) }
+        while text.utf8.count > maximumDescriptionLength { text = String(text.prefix(text.count * 3 / 4)) }
         return text
     }
 
-    /// Stores a result, provided that the lease is held at that very moment and the znode is as it was when the
-    /// computation began.
+    /// Stores a result, provided that the lease is still held and the znode has not changed since the computation
+    /// started.
     ///
-    /// - Returns: `false` if somebody has invalidated the result since then.
+    /// - Returns: `false` if the result was invalidated during the computation.
     private func publish(
-        _ kind: RunOnceRecord.Kind, over view: RunOnceView, _ lease: Lease
+        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceView, _ lease: Lease
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
         var transaction = Transaction()
         transaction.check(lease.node)
-        if view.exists {
-            transaction.set(result, data: record, version: view.version)
+        if snapshot.exists {
+            transaction.set(result, data: record, version: snapshot.version)
         } else if options.timeToLive == nil {
             transaction.create(result, data: record, acl: options.acl)
         } else {
             transaction.create(result, acl: options.acl)
-            // Only the result of this operation tells the time.
+            // Only the response to a `set` includes a timestamp.
             transaction.set(result, data: record)
         }
         var losses = 0
@@ -80,13 +82,13 @@ extension RunOnce {
                     try lease.checkHeld()
                     throw .lost(lease.path, .nodeDeleted, token: lease.fencingToken)
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
-                    // An earlier attempt may have stored this very result, and its answer was lost.
+                    // An earlier attempt may have stored this result even though its response was lost.
                     let found = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in try await look() }
                     return found.record?.run == run
                 default:
-                    // A request that was never sent cannot be the reason why a connection was lost.
+                    // Count only requests that were sent, because an unsent request cannot have caused the loss.
                     if error.code == .connectionLost, error.outcomeIsUnknown { losses += 1 }
-                    guard error.isRetriable, losses < Self.maximumLosses else {
+                    guard error.isRetriable, losses < Self.maximumConnectionLosses else {
                         throw error.code == .cancelled ? .cancelled(path) : .session(error)
                     }
                     await error.pauseIfBusy()
@@ -95,9 +97,11 @@ extension RunOnce {
         }
     }
 
-    /// Returns the result decoded from JSON. Works like ``value(timeout:isolation:file:line:_:)`` otherwise.
+    /// Behaves like ``value(timeout:isolation:file:line:_:)``, but stores the result as JSON and returns the decoded
+    /// value.
     ///
-    /// - Throws: What ``value(timeout:isolation:file:line:_:)`` throws, and `EncodingError` or `DecodingError`.
+    /// - Throws: Any error thrown by ``value(timeout:isolation:file:line:_:)``, or an `EncodingError` or
+    ///   `DecodingError`.
     public func value<Value: Codable & Sendable>(
         as type: Value.Type,
         timeout: Duration? = nil,

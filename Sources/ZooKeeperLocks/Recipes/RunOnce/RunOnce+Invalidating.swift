@@ -1,19 +1,21 @@
 public import ZooKeeper
 
 extension RunOnce {
-    /// Invalidates the result, or the one that is being computed. Calls made from now on get a result whose computation
-    /// began after this call. A computation that is under way is repeated by the process that runs it.
+    /// Invalidates the stored result and any computation in progress. Later calls receive a result whose computation
+    /// started after the invalidation. A process that is currently computing repeats its computation.
     ///
-    /// This takes effect at once for this client, and for all processes that compute. A client that only reads the
-    /// result may still get the old one from a server that has not heard of the invalidation yet. That mostly lasts for
-    /// about a millisecond, but for seconds if the server is cut off from the others. Callers that cannot use an old
-    /// result call `ZooKeeperClient.sync(_:)` before ``current()`` or ``value(timeout:isolation:file:line:_:)``. That
-    /// costs one round trip, which all other callers save.
+    /// The invalidation takes effect immediately for this client and for every computing process. A client that only
+    /// reads the result can still get the old one from a server that has not yet applied the invalidation. The lag is
+    /// usually about a millisecond, but can last for seconds if that server is partitioned from the ensemble. If a
+    /// stale result is unacceptable, call `ZooKeeperClient.sync(_:)` before ``current()`` or
+    /// ``value(timeout:isolation:file:line:_:)``. Those methods do not sync by default, because it costs an extra round
+    /// trip.
     ///
-    /// The call goes on through lost connections, for at most the client's request timeout.
+    /// The call retries after connection loss, for up to the client's request timeout.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized`, `invalidArgument` if data of another program is in the place of
-    ///   the result, or what any request may throw. If `outcomeIsUnknown` is set, call the method again.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized`, with `invalidArgument` if the result's znode contains
+    ///   another application's data, or one of the errors common to all requests. If `outcomeIsUnknown` is set, call
+    ///   this method again.
     public func invalidate() async throws(ZooKeeperError) {
         let run = RandomUUID.next()
         let record = RunOnceRecord(.invalidated, run: run, owner: .current(label: options.label)).data
@@ -21,20 +23,20 @@ extension RunOnce {
         while true {
             do throws(ZooKeeperError) {
                 return try await ZooKeeperClient.answering(by: deadline) { () async throws(ZooKeeperError) in
-                    let view = try await lookForOwn()
-                    // An earlier attempt has written it, and its answer was lost.
-                    if view.record?.run == run { return }
-                    if view.exists {
-                        try await client.set(result, data: record, version: view.version)
+                    let snapshot = try await lookForOwn()
+                    // An earlier attempt wrote this record, but its response was lost.
+                    if snapshot.record?.run == run { return }
+                    if snapshot.exists {
+                        try await client.set(result, data: record, version: snapshot.version)
                     } else {
                         try await client.create(result, data: record, acl: options.acl)
                     }
                 }
             } catch {
                 switch error.code {
-                // Without the path there is no result, and no computation either.
+                // If the path does not exist, there is no result or computation to invalidate.
                 case .noNode where error.operation == "create": return
-                // Somebody else was faster, perhaps with a result.
+                // Another client changed the znode first, possibly by storing a result, so try again.
                 case .noNode, .nodeExists, .badVersion: break
                 default:
                     guard error.isRetriable, ContinuousClock.now < deadline else { throw error }

@@ -1,22 +1,22 @@
 import ZooKeeper
 
-/// Waits for a result and for the turn to compute one, at the same time.
+/// Waits concurrently for a result and for the lock, whichever comes first.
 extension RunOnce {
     enum Role: Sendable {
         case computes(Lease)
         case over(RunOnceJudgement.Verdict)
     }
 
-    private enum News: Sendable {
+    private enum WaitEvent: Sendable {
         case lock(Result<Lease, LockError>)
-        /// `nil` if the result cannot be watched. The turn to compute comes all the same.
+        /// `nil` if the result cannot be watched. The wait for the lock continues in that case.
         case result(RunOnceJudgement.Verdict?)
     }
 
     func role(
-        _ judgement: RunOnceJudgement, within timeout: Duration?, file: String, line: Int
+        _ evaluator: RunOnceJudgement, within timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> Role {
-        let role = await withTaskGroup(of: News.self) { group -> Result<Role, LockError> in
+        let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<Role, LockError> in
             group.addTask {
                 do throws(LockError) {
                     return .lock(.success(try await lock.acquire(timeout: timeout, file: file, line: line)))
@@ -26,17 +26,17 @@ extension RunOnce {
             }
             group.addTask {
                 do throws(ZooKeeperError) {
-                    return .result(try await news(judgement))
+                    return .result(try await waitForResult(evaluator))
                 } catch {
                     return .result(nil)
                 }
             }
             var role: Result<Role, LockError>?
-            for await news in group {
-                switch news {
-                case .result(let verdict?) where role == nil: role = .success(.over(verdict))
+            for await event in group {
+                switch event {
+                case .result(let decision?) where role == nil: role = .success(.over(decision))
                 case .lock(let lease) where role == nil: role = lease.map { .computes($0) }
-                // The turn came, but the result was there first.
+                // The lock was granted, but the result arrived first.
                 case .lock(.success(let lease)): await lease.release()
                 case .lock, .result: break
                 }
@@ -47,16 +47,16 @@ extension RunOnce {
         return try role.get()
     }
 
-    /// Waits for a result that was not there before, or for the failure of a computation.
-    private func news(_ judgement: RunOnceJudgement) async throws(ZooKeeperError) -> RunOnceJudgement.Verdict {
+    /// Waits for a new result or a shared failure.
+    private func waitForResult(_ evaluator: RunOnceJudgement) async throws(ZooKeeperError) -> RunOnceJudgement.Verdict {
         var cursor = ChangeCursor()
-        var judgement = judgement
-        let news = try await cursor.next(&judgement) { judgement async throws(ZooKeeperError) in
+        var evaluator = evaluator
+        let outcome = try await cursor.next(&evaluator) { evaluator async throws(ZooKeeperError) in
             while true {
                 do throws(ZooKeeperError) {
                     let (data, stat, watch) = try await client.getAndWatch(result)
-                    let verdict = judgement.verdict(on: RunOnceView(data, stat), isOver: true)
-                    return (verdict == .compute ? nil : verdict, watch)
+                    let decision = evaluator.verdict(on: RunOnceView(data, stat), isOver: true)
+                    return (decision == .compute ? nil : decision, watch)
                 } catch {
                     guard error.code == .noNode else { throw error }
                 }
@@ -64,7 +64,7 @@ extension RunOnce {
                 if stat == nil { return (nil, watch) }
             }
         }
-        guard let news else { throw ZooKeeperError(.cancelled, operation: "get", path: result) }
-        return news
+        guard let outcome else { throw ZooKeeperError(.cancelled, operation: "get", path: result) }
+        return outcome
     }
 }

@@ -1,7 +1,7 @@
 public import ZooKeeper
 
-/// A result that one process computes while the others wait for it. Use it for a cache that is rebuilt, a job that must
-/// not run twice, or a request that was submitted again.
+/// A shared result that one process computes while other processes wait for it. Use it to rebuild a cache, to avoid
+/// running a job twice, or to deduplicate a resubmitted request.
 ///
 /// ```swift
 /// var options = RunOnce.Options()
@@ -10,38 +10,38 @@ public import ZooKeeper
 /// let bytes = try await prices.value(timeout: .seconds(30)) { lease in try await downloadPrices() }
 /// ```
 ///
-/// The process that computes holds a ``DistributedLock`` below the path, and its computation is cancelled if the lease
-/// is lost. The transaction that stores the result also checks the lease, so a process that goes on computing after the
-/// others believed it dead cannot publish its result. If the computing process is killed, exactly one other process
-/// computes: the next in line. All waiters get the result at the same time, as soon as it is there.
+/// The computing process holds a ``DistributedLock`` under the path, and the computation is cancelled if its lease is
+/// lost. The transaction that stores the result also checks the lease, so a process that keeps computing after it has
+/// lost the lock cannot publish a stale result. If the computing process is killed, only the next process in the queue
+/// takes over. All waiters receive the result together, as soon as it is stored.
 ///
-/// A result is small: at most ``maximumLength`` bytes. Store larger data elsewhere, and only its location here.
+/// A result is limited to ``maximumLength`` bytes. Store larger data elsewhere, and use its location as the result.
 public struct RunOnce: Sendable {
-    /// The settings of a result.
+    /// The options for computing and storing a result.
     public struct Options: Sendable {
-        /// A description of the program for people, at most 4096 bytes; see ``Owner/label``.
+        /// A human-readable description of the application. The limit is 4096 bytes. See ``Owner/label``.
         public var label: String?
-        /// The rights on the znodes below the path, and on the path itself if it is created; see
+        /// The ACL for the znodes under the path, and for the path itself if it has to be created. See
         /// ``DistributedLock/Options/acl``.
         public var acl: [ACL] = [.open]
-        /// How long a result is valid after it was stored; `nil` for as long as the path exists. Callers that waited
-        /// for a result get it in any case.
+        /// How long a result stays valid after it is stored, or `nil` to keep it for as long as the path exists.
+        /// Callers that waited for a result always receive it, even if it has already expired.
         ///
-        /// The age of a result is counted from the time at which the leader of the servers stored it, by the leader's
-        /// clock. This machine's clock only measures the time since. The client asks the servers for their time at most
-        /// once for each result, by creating and deleting a znode below the result's in one transaction. A client that
-        /// has no right to do so uses its own machine's clock instead.
+        /// A result's age is measured from the timestamp that the ZooKeeper leader assigned when it was stored. The
+        /// local clock is used only to measure elapsed time. The client reads the server time at most once per result,
+        /// with a transaction that creates and deletes a child of the result's znode. A client that lacks permission to
+        /// do that uses the local wall clock instead.
         ///
-        /// If somebody sets the servers' clock, clients that have looked at the result before are not affected. The
-        /// others use the clock as it is. If it was set forward, the result ends too early. If it was set back, the
-        /// result lives longer by the same amount, but a result whose time is more than a second in the future does not
-        /// count.
+        /// Adjusting the server clock does not affect clients that have already read the result. Other clients use the
+        /// adjusted time. If the clock moves forward, the result expires early. If it moves back, the result stays
+        /// valid correspondingly longer, unless its timestamp is more than a second in the future, in which case it is
+        /// treated as expired.
         public var timeToLive: Duration?
-        /// What waiters receive when the computation throws. The setting of the process that computes applies.
+        /// What waiters receive if the computation throws. The computing process's setting is the one that applies.
         public var failure = Failure.retry
-        /// Whether to compute only with a confirmed lease; see ``DistributedLock/Options/waitsForConfirmedLease``.
+        /// Whether the computation requires a confirmed lease. See ``DistributedLock/Options/waitsForConfirmedLease``.
         public var waitsForConfirmedLease = false
-        /// The longest time that one computation may take, one second or more; see
+        /// The maximum duration of one computation, which must be at least one second. See
         /// ``DistributedLock/Options/maximumHold``.
         public var maximumHold: Duration?
 
@@ -51,36 +51,38 @@ public struct RunOnce: Sendable {
 
     /// What waiters receive when a computation throws an error.
     public enum Failure: Hashable, Sendable {
-        /// No error: the next in line computes.
+        /// Waiters receive no error, and the next process in the queue computes the result.
         case retry
-        /// A description of the error, as ``RunOnceError/failed(_:description:by:)``. All callers that are waiting at
-        /// that moment receive it; a caller that comes later computes. A cancelled computation is not a failure: the
-        /// next in line computes.
+        /// All current waiters receive ``RunOnceError/failed(_:description:by:)`` with a description of the error. A
+        /// caller that arrives later starts a new computation. Cancellation does not count as a failure, so the next
+        /// process in the queue takes over a cancelled computation.
         case share
     }
 
-    /// The path below which the result is kept.
+    /// The path under which the result is stored.
     public let path: NodePath
-    /// The settings that this value was created with.
+    /// The options that this value was created with.
     public let options: Options
-    /// The client that asks for the result.
+    /// The client used to read and store the result.
     public var client: ZooKeeperClient { lock.client }
 
-    /// The largest result, in bytes.
+    /// The maximum size of a result, in bytes.
     public static let maximumLength = 950_000
 
     let lock: DistributedLock
     var result: NodePath { path.appending(unchecked: "result") }
 
-    /// Creates a result at `path`, to be computed once for all.
+    /// Creates a handle to the shared result at `path`.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
-        func refuse(_ detail: String) -> ZooKeeperError {
+        func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: "run once", path: path, detail: detail)
         }
-        guard path != .root else { throw refuse("the root cannot hold a result: name a path below it") }
-        if let life = options.timeToLive, life <= .zero { throw refuse("a time to live of \(life): use more than 0") }
+        guard path != .root else { throw invalidArgument("the root znode cannot store a result; use a path below it") }
+        if let timeToLive = options.timeToLive, timeToLive <= .zero {
+            throw invalidArgument("timeToLive must be greater than zero, but is \(timeToLive)")
+        }
         var configuration = QueueConfiguration()
         configuration.label = options.label
         configuration.acl = options.acl
@@ -92,31 +94,32 @@ public struct RunOnce: Sendable {
         self.options = options
     }
 
-    // MARK: The result
+    // MARK: Getting the result
 
-    /// Returns the valid result if there is one; otherwise waits for it, or computes it here.
+    /// Returns the stored result if it is valid. Otherwise, waits for another process to compute it, or computes it in
+    /// this process.
     ///
-    /// `compute` runs on the caller's actor, in a task of its own that is cancelled if the lease is lost. If somebody
-    /// invalidates the result in the meantime, `compute` runs again. If `compute` requests the same result, that call
+    /// `compute` runs on the caller's actor, in its own task, which is cancelled if the lease is lost. If the result is
+    /// invalidated during the computation, `compute` runs again. If `compute` requests the same result, that call
     /// throws ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
     ///
-    /// The call survives lost connections and servers that do not answer, as the wait for a lock does. The result is
-    /// stored in the znode `result` below the path. If that znode has data of another program, it is not overwritten:
-    /// the call throws ``LockError/session(_:)`` with `invalidArgument`.
+    /// Like a wait for a lock, this call survives connection loss and unresponsive servers. The result is stored in the
+    /// child znode `result`. If that znode contains another application's data, the call leaves it unchanged and throws
+    /// ``LockError/session(_:)`` with `invalidArgument`.
     ///
     /// - Parameters:
-    ///   - timeout: The longest time to wait for somebody else's result or for the turn to compute, including the
-    ///     servers' answers; `nil` for no limit. Zero waits only for the servers, not for other processes. The timeout
-    ///     stops counting once it is the caller's turn to compute.
-    ///   - isolation: The actor that `compute` runs on: that of the caller.
-    ///   - file: The file of the call, named in the log if the lease for the computation is dropped.
-    ///   - line: The line of the call, for the same.
-    ///   - compute: Computes the result. Receives the lease under which it runs.
-    /// - Throws: What `compute` throws, to its own caller; ``RunOnceError/failed(_:description:by:)`` if another
-    ///   computation failed and failures are shared; ``RunOnceError/tooLarge(_:length:limit:)``; otherwise what
-    ///   ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` throws: ``LockError/timedOut(_:ahead:holder:)``,
-    ///   ``LockError/cancelled(_:)``, ``LockError/lost(_:_:token:)``, ``LockError/session(_:)``. A waiter that throws
-    ///   leaves nothing behind.
+    ///   - timeout: The maximum time to wait for another process's result or for the lock, including server round
+    ///     trips, or `nil` for no limit. With a timeout of zero, the call waits for the server but not for other
+    ///     processes. The timeout no longer applies once the caller holds the lock.
+    ///   - isolation: The actor on which `compute` runs. Defaults to the caller's actor.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    ///   - compute: Computes the result. It receives the lease under which it runs.
+    /// - Throws: Any error thrown by this call's `compute`, ``RunOnceError/failed(_:description:by:)`` if another
+    ///   computation failed and shared its failure, or ``RunOnceError/tooLarge(_:length:limit:)`` if the result exceeds
+    ///   the size limit. Like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, it can also throw
+    ///   ``LockError/timedOut(_:ahead:holder:)``, ``LockError/cancelled(_:)``, ``LockError/lost(_:_:token:)`` or
+    ///   ``LockError/session(_:)``. A waiter that throws leaves no znode in the queue.
     public func value(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -128,31 +131,32 @@ public struct RunOnce: Sendable {
             throw LockError.session(
                 ZooKeeperError(
                     .invalidArgument, operation: "run once", path: path,
-                    detail: "a timeout of \(timeout): make it zero, to wait for nobody, or more"))
+                    detail: "timeout must not be negative, but is \(timeout); pass zero to avoid waiting"))
         }
         let begin = ContinuousClock.now
-        let patience = Patience(timeout)
-        let view = try await ask(patience) { () async throws(ZooKeeperError) in try await lookForOwn() }
-        let judgement = RunOnceJudgement(timeToLive: options.timeToLive, baseline: view.zxid)
-        let verdict = try await ask(patience) { () async throws(ZooKeeperError) in
-            try await judged(view, judgement)
+        let retry = Patience(timeout)
+        let snapshot = try await ask(retry) { () async throws(ZooKeeperError) in try await lookForOwn() }
+        let evaluator = RunOnceJudgement(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+        let decision = try await ask(retry) { () async throws(ZooKeeperError) in
+            try await judged(snapshot, evaluator)
         }
-        if let value = try value(of: verdict) { return value }
+        if let value = try value(of: decision) { return value }
         while true {
-            switch try await role(judgement, within: timeout?.rest(since: begin), file: file, line: line) {
-            case .over(let verdict):
-                if let value = try value(of: verdict) { return value }
+            switch try await role(evaluator, within: timeout?.rest(since: begin), file: file, line: line) {
+            case .over(let decision):
+                if let value = try value(of: decision) { return value }
             case .computes(let lease):
                 var result: [UInt8]?
                 do {
                     return try await lease.run(
                         { lease in
-                            let bytes = try await run(compute, judgement, lease)
+                            let bytes = try await run(compute, evaluator, lease)
                             result = bytes
                             return bytes
                         }, isolation: isolation)
                 } catch {
-                    // The lease may end right after the result was stored. Everybody else gets the result then.
+                    // The lease may be lost just after the result was stored. Other callers receive that result, so
+                    // return it here too.
                     guard case LockError.lost = error, let result else { throw error }
                     return result
                 }
@@ -160,20 +164,22 @@ public struct RunOnce: Sendable {
         }
     }
 
-    /// Returns the valid result if there is one; otherwise `nil`. This neither waits for a result nor computes one.
+    /// Returns the stored result if it is valid, and `nil` otherwise. This method never waits for a computation or
+    /// starts one.
     ///
-    /// The server that this client is connected to may be behind; see ``invalidate()``.
+    /// The result can be stale if this client's server lags behind the ensemble. See ``invalidate()``.
     ///
-    /// - Throws: `ZooKeeperError`: `notAuthorized` if the result may not be read, or what any request may throw.
+    /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to read the result, or one
+    ///   of the errors common to all requests.
     public func current() async throws(ZooKeeperError) -> [UInt8]? {
-        let view = try await look()
-        let judgement = RunOnceJudgement(timeToLive: options.timeToLive, baseline: view.zxid)
-        guard case .value(let bytes) = try await judged(view, judgement) else { return nil }
+        let snapshot = try await look()
+        let evaluator = RunOnceJudgement(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+        guard case .value(let bytes) = try await judged(snapshot, evaluator) else { return nil }
         return bytes
     }
 
-    func value(of verdict: RunOnceJudgement.Verdict) throws -> [UInt8]? {
-        switch verdict {
+    func value(of decision: RunOnceJudgement.Verdict) throws -> [UInt8]? {
+        switch decision {
         case .value(let bytes): return bytes
         case .failure(let description, let owner):
             throw RunOnceError.failed(path, description: description, by: owner)
@@ -183,7 +189,7 @@ public struct RunOnce: Sendable {
 }
 
 extension ZooKeeperClient {
-    /// Returns the result at `path`, which is computed once for all.
+    /// Returns a handle to the shared result at `path`, which one process computes for all callers.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public func runOnce(_ path: String, options: RunOnce.Options = .init()) throws(ZooKeeperError) -> RunOnce {

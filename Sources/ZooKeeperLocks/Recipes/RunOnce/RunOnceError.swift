@@ -1,11 +1,11 @@
 public import ZooKeeper
 
-/// The reason why there is no result, if it is not a ``LockError``.
+/// An error specific to ``RunOnce``. Lock and session failures are reported as ``LockError`` instead.
 public enum RunOnceError: Error, Hashable, Sendable {
-    /// The computation that the caller waited for has failed in another process; see ``RunOnce/Failure/share``.
+    /// The computation that the caller was waiting for failed in another process. See ``RunOnce/Failure/share``.
     case failed(NodePath, description: String, by: Owner?)
-    /// The result has `length` bytes, more than the `limit`. Nothing was stored, and the waiters compute in their turn.
-    /// Store large data elsewhere, and only its location here.
+    /// The result is `length` bytes, which exceeds `limit`. Nothing was stored, and the next waiter computes the
+    /// result. Store large data elsewhere, and use its location as the result.
     case tooLarge(NodePath, length: Int, limit: Int)
 }
 
@@ -16,8 +16,8 @@ extension RunOnceError: CustomStringConvertible {
             "run once \(path): the computation failed"
                 + (owner.map { " in \($0)" } ?? "") + ": \(description.plain)"
         case .tooLarge(let path, let length, let limit):
-            "run once \(path): the result has \(length) bytes, more than the limit of \(limit): "
-                + "store it elsewhere, and only its location here"
+            "run once \(path): the result is \(length) bytes, which exceeds the limit of \(limit) bytes; "
+                + "store the data elsewhere and return its location"
         }
     }
 }

@@ -1,19 +1,19 @@
 import ZooKeeper
 
-/// The znode of a result, as it was read.
+/// A snapshot of the result's znode.
 struct RunOnceView: Hashable, Sendable {
     var record: RunOnceRecord?
-    /// The write that produced this data.
+    /// The zxid and time of the write that produced this data.
     var moment: ServerClock.Moment
     var version: Int32
-    /// Whether the znode has data of another program.
+    /// Whether the znode contains another application's data.
     var isForeign = false
 
-    /// The view if there is no such znode.
+    /// The snapshot of a znode that does not exist.
     static let nothing = RunOnceView(record: nil, moment: .init(zxid: 0, time: 0), version: -1)
 
     var exists: Bool { version >= 0 }
-    /// The transaction that wrote the data.
+    /// The ID of the transaction that wrote the data.
     var zxid: Int64 { moment.zxid }
 
     init(record: RunOnceRecord?, moment: ServerClock.Moment, version: Int32) {
@@ -29,35 +29,35 @@ struct RunOnceView: Hashable, Sendable {
     }
 }
 
-/// Decides what a caller does with the result that it finds.
+/// Decides whether a caller uses the stored record or computes a new result.
 struct RunOnceJudgement: Sendable {
     enum Verdict: Hashable, Sendable {
         case value([UInt8])
         /// The failure of a computation that ended while the caller waited.
         case failure(String, by: Owner?)
-        /// There is no valid result: the holder of the lock computes one.
+        /// There is no valid result, so the holder of the lock must compute one.
         case compute
     }
 
-    /// How long a result is valid; `nil` for as long as it is there.
+    /// How long a result is valid, or `nil` if it does not expire.
     var timeToLive: Duration?
-    /// The transaction that wrote what the caller saw first. Failures up to then were meant for earlier callers.
+    /// The zxid of the record that the caller read first. Failures up to this zxid apply only to earlier callers.
     var baseline: Int64
 
-    /// - Parameter isOver: Whether the time to live has passed. It matters only if ``dependsOnTime(_:)`` returns
+    /// - Parameter isExpired: Whether the time to live has passed. It is ignored unless ``dependsOnTime(_:)`` returns
     ///   `true`.
-    func verdict(on view: RunOnceView, isOver: Bool) -> Verdict {
-        switch view.record?.kind {
-        case .value(let bytes): isOver && dependsOnTime(view) ? .compute : .value(bytes)
-        case .failure(let description) where view.zxid > baseline: .failure(description, by: view.record?.owner)
+    func verdict(on snapshot: RunOnceView, isOver isExpired: Bool) -> Verdict {
+        switch snapshot.record?.kind {
+        case .value(let bytes): isExpired && dependsOnTime(snapshot) ? .compute : .value(bytes)
+        case .failure(let description) where snapshot.zxid > baseline: .failure(description, by: snapshot.record?.owner)
         case .failure, .invalidated, nil: .compute
         }
     }
 
-    /// Whether the verdict depends on the age of the result. A caller that waited for a result takes it, however short
-    /// its time to live is.
-    func dependsOnTime(_ view: RunOnceView) -> Bool {
-        guard case .value = view.record?.kind else { return false }
-        return timeToLive != nil && view.zxid <= baseline
+    /// Returns whether the decision depends on the result's age. A caller that waited for a result accepts it
+    /// regardless of the time to live.
+    func dependsOnTime(_ snapshot: RunOnceView) -> Bool {
+        guard case .value = snapshot.record?.kind else { return false }
+        return timeToLive != nil && snapshot.zxid <= baseline
     }
 }

@@ -6,21 +6,21 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// The data of a result's znode: a line that describes the result, and the result's bytes.
+/// The contents of the result's znode: a one-line JSON header followed by the result's bytes.
 struct RunOnceRecord: Hashable, Sendable {
     enum Kind: Hashable, Sendable {
         case value([UInt8])
         case failure(String)
-        /// The result, or the failure, that was there does not count any more.
+        /// The previous result or failure is no longer valid.
         case invalidated
     }
 
     var kind: Kind
-    /// A unique value, by which a process recognises the record that it has written itself.
+    /// A unique ID that lets a process recognize a record that it wrote.
     var run: String
     var owner: Owner?
 
-    private struct Head: Codable {
+    private struct Header: Codable {
         var kind: String
         var run: String
         var owner: Owner?
@@ -33,41 +33,41 @@ struct RunOnceRecord: Hashable, Sendable {
         self.owner = owner
     }
 
-    /// Reads a record; `nil` if the data is something else.
+    /// Parses a record. Returns `nil` if the data is not a record.
     init?(_ data: [UInt8]) {
-        guard let (head, end) = Self.head(of: data) else { return nil }
-        switch head.kind {
+        guard let (header, end) = Self.header(of: data) else { return nil }
+        switch header.kind {
         case "value": kind = .value(Array(data[(end + 1)...]))
-        case "failure": kind = .failure(head.failure ?? "")
+        case "failure": kind = .failure(header.failure ?? "")
         case "invalidated": kind = .invalidated
         default: return nil
         }
-        run = head.run
-        owner = head.owner
+        run = header.run
+        owner = header.owner
     }
 
-    private static func head(of data: [UInt8]) -> (head: Head, end: Int)? {
+    private static func header(of data: [UInt8]) -> (header: Header, end: Int)? {
         guard let end = data.firstIndex(of: UInt8(ascii: "\n")),
-            let head = try? JSONDecoder().decode(Head.self, from: Data(data[..<end]))
+            let header = try? JSONDecoder().decode(Header.self, from: Data(data[..<end]))
         else { return nil }
-        return (head, end)
+        return (header, end)
     }
 
-    /// Whether data in the place of a result may be overwritten: it is empty, or it is a record, even one of a kind
-    /// that only later versions know.
-    static func mayReplace(_ data: [UInt8]) -> Bool { data.isEmpty || head(of: data) != nil }
+    /// Returns whether `data` can safely be overwritten. That is the case if it is empty or is a record, including a
+    /// kind of record that only a later version understands.
+    static func mayReplace(_ data: [UInt8]) -> Bool { data.isEmpty || header(of: data) != nil }
 
     var data: [UInt8] {
-        var head = Head(kind: "invalidated", run: run, owner: owner)
+        var header = Header(kind: "invalidated", run: run, owner: owner)
         var payload: [UInt8] = []
         switch kind {
-        case .value(let bytes): (head.kind, payload) = ("value", bytes)
-        case .failure(let description): (head.kind, head.failure) = ("failure", description)
+        case .value(let bytes): (header.kind, payload) = ("value", bytes)
+        case .failure(let description): (header.kind, header.failure) = ("failure", description)
         case .invalidated: break
         }
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        // There are only strings and numbers, so encoding cannot fail.
-        return ((try? encoder.encode(head)).map { [UInt8]($0) } ?? []) + [UInt8(ascii: "\n")] + payload
+        // The header contains only strings and numbers, so encoding cannot fail.
+        return ((try? encoder.encode(header)).map { [UInt8]($0) } ?? []) + [UInt8(ascii: "\n")] + payload
     }
 }

@@ -1,6 +1,7 @@
 public import ZooKeeper
 
-/// A fixed number of permits for all processes and machines together, granted in the order in which they are asked for.
+/// A counting semaphore that shares a fixed number of permits across processes and machines, and grants them in FIFO
+/// order.
 ///
 /// ```swift
 /// let exports = try client.semaphore("/shop/exports", permits: 7)
@@ -8,67 +9,74 @@ public import ZooKeeper
 /// try await exports.withPermits(3, timeout: .seconds(30)) { lease in try await exportAll(orders) }
 /// ```
 ///
-/// Permits are granted strictly first come, first served. A contender that waits for three permits is not overtaken by
-/// those that want one: free permits are kept for the first in the queue. All programs that use a semaphore have to
-/// name the same number of permits. The number is stored in the path's znode, and a program that names another one is
-/// refused (``LockError/permitsDisagree(_:expected:found:)``). To change the number in a new version, name both numbers
-/// (``init(_:permits:replacing:client:options:)``).
+/// The order is strict. A request for three permits is not overtaken by later requests for one, because free permits
+/// are reserved for the first waiter in the queue.
 ///
-/// Each contender's znode is named `_c_<uuid>-permits-<count>-<number>`, so a listing shows who holds permits: every
-/// contender whose own permits, together with those of all contenders ahead, are at most the number of permits in all.
-/// The first contender that waits watches the whole queue. Each one behind it watches only its predecessor, which tells
-/// it when it has been granted its own permits. So a release wakes the contenders that it lets in, and one more.
+/// All clients of a semaphore must specify the same number of permits. The number is stored in the znode at the
+/// semaphore's path, and a client that specifies a different number gets
+/// ``LockError/permitsDisagree(_:expected:found:)``. To change the number in a rolling update, pass both numbers to
+/// ``init(_:permits:replacing:client:options:)``.
 ///
-/// A `withPermits` inside the body of another one waits for additional permits. With
-/// ``DistributedLock/Options/isReentrant``, it shares the outer permits instead if there are enough of them. A wait
-/// without a timeout throws ``LockError/wouldDeadlock(_:_:)`` if too few permits exist besides those that the task
-/// holds, or if a waiter ahead of it needs some of those permits, since the two would wait for each other.
+/// Each contender's znode is named `_c_<uuid>-permits-<count>-<number>`, so a listing is enough to identify the
+/// holders. A contender holds its permits if its count plus the counts of all contenders ahead of it does not exceed
+/// the total. The first waiter watches the whole queue. Every later waiter watches only its predecessor, which notifies
+/// the waiter once its own permits have been granted. A release therefore wakes only the contenders that it admits,
+/// plus one more.
 ///
-/// If permits are lost because a session ended, they are free again when the servers have noticed, a session timeout
-/// later. The ``Lease/fencingToken`` of permits tells leases apart, but does not fence, since valid holders overlap.
+/// A nested `withPermits` call waits for additional permits. With ``DistributedLock/Options/isReentrant``, it shares
+/// the outer call's permits instead, if there are enough of them. A wait without a timeout throws
+/// ``LockError/wouldDeadlock(_:_:)`` if the semaphore has too few permits besides those that the task holds, or if an
+/// earlier waiter needs some of the task's permits.
+///
+/// If a holder crashes or is partitioned, its permits become available when the servers expire its session, about one
+/// session timeout later. The ``Lease/fencingToken`` identifies a lease, but cannot be used for fencing because valid
+/// holders overlap.
 public struct DistributedSemaphore: Sendable {
-    /// The settings of a semaphore; the same as those of a lock.
+    /// The options for a semaphore, which are the same as for ``DistributedLock``.
     public typealias Options = DistributedLock.Options
 
     /// The path of the semaphore.
     public let path: NodePath
     /// The client whose session holds the permits.
     public let client: ZooKeeperClient
-    /// The number of permits in all.
+    /// The total number of permits.
     public let permits: Int
-    /// The settings that the semaphore was created with.
+    /// The options that the semaphore was created with.
     public let options: Options
-    private let entrance: QueueEntrance
-    /// Set if the path may have another number of permits.
+    private let queue: QueueEntrance
+    /// Set during a rolling update, when the path may still store a different number of permits.
     var transition: PermitTransition?
 
     /// Creates a semaphore at `path`.
     ///
     /// - Parameters:
-    ///   - path: The znode of the semaphore.
-    ///   - permits: The number of permits in all, up to 99,999,999.
-    ///   - client: The client in whose sessions the contenders stand.
-    ///   - options: The settings of every contender.
-    /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`; `invalidACL` if `options.acl`
-    ///   does not grant anybody the right to write. A contender that is granted permits writes to its own znode, to
-    ///   tell the one behind it.
+    ///   - path: The path of the semaphore.
+    ///   - permits: The total number of permits, up to 99,999,999.
+    ///   - client: The client whose session owns the contenders' znodes.
+    ///   - options: The options that apply to every contender.
+    /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`, or with `invalidACL` if no entry in
+    ///   `options.acl` grants the `write` permission. That permission is required because a contender that is granted
+    ///   permits writes to its own znode to notify its successor.
     public init(
         _ path: NodePath, permits: Int, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
-        func refuse(_ code: ZooKeeperError.Code, _ detail: String) -> ZooKeeperError {
+        func makeError(_ code: ZooKeeperError.Code, _ detail: String) -> ZooKeeperError {
             ZooKeeperError(code, operation: "semaphore", path: path, detail: detail)
         }
         guard (1...ContenderName.maximumPermits).contains(permits) else {
-            throw refuse(.invalidArgument, "\(permits) permits: name between 1 and \(ContenderName.maximumPermits)")
+            throw makeError(
+                .invalidArgument, "permits must be between 1 and \(ContenderName.maximumPermits), but is \(permits)")
         }
         guard options.naming == .curator else {
-            throw refuse(.invalidArgument, "no other library has such a semaphore: leave `naming` at `.curator`")
+            throw makeError(
+                .invalidArgument, "`naming` must be `.curator`, because no other library has a compatible semaphore")
         }
-        entrance = try QueueEntrance(
+        queue = try QueueEntrance(
             path, client: client, configuration: QueueConfiguration(options), policy: .permits(1, of: permits),
             operation: "semaphore")
         guard options.acl.contains(where: { $0.permissions.contains(.write) }) else {
-            throw refuse(.invalidACL, "a contender writes to its own znode: grant somebody the right 'write' in `acl`")
+            throw makeError(
+                .invalidACL, "`acl` must grant the 'write' permission, because contenders write to their own znodes")
         }
         self.path = path
         self.permits = permits
@@ -76,20 +84,21 @@ public struct DistributedSemaphore: Sendable {
         self.options = options
     }
 
-    /// Waits for permits. The contender enters the queue at its end, in one round trip, and is granted its permits when
-    /// all contenders ahead, whether they hold permits or wait, leave enough.
+    /// Waits until the permits are acquired. The contender joins the back of the queue in one round trip. It is granted
+    /// its permits when enough remain after counting all holders and waiters ahead of it.
     ///
     /// - Parameters:
-    ///   - count: The number of permits. They are granted all at once.
-    ///   - timeout: The longest time to wait in all; `nil` for no limit. Zero takes the permits only if they are free
-    ///     and nobody waits.
-    ///   - onPosition: Called when the contender enters the queue, and whenever it has looked at the queue again. Runs
-    ///     on a thread of the client and must not block. Contenders that are ahead may hold permits at the same time.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Throws: What ``DistributedLock/acquire(timeout:onPosition:file:line:)`` throws;
-    ///   ``LockError/permitsDisagree(_:expected:found:)``; ``LockError/session(_:)`` with `invalidArgument` if the
-    ///   semaphore does not have `count` permits.
+    ///   - count: The number of permits to acquire. They are granted atomically.
+    ///   - timeout: The maximum total time to wait, or `nil` for no limit. With a timeout of zero, the permits are
+    ///     acquired only if they are free and no other contender is waiting.
+    ///   - onPosition: Called when the contender joins the queue and each time it reads the queue again. It runs on one
+    ///     of the client's threads and must not block. A contender can hold permits while other holders are ahead of
+    ///     it.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: Any error thrown by ``DistributedLock/acquire(timeout:onPosition:file:line:)``,
+    ///   ``LockError/permitsDisagree(_:expected:found:)`` if the path stores a different number of permits, or
+    ///   ``LockError/session(_:)`` with `invalidArgument` if `count` is not between 1 and ``permits``.
     public func acquire(
         permits count: Int = 1,
         timeout: Duration? = nil,
@@ -104,25 +113,25 @@ public struct DistributedSemaphore: Sendable {
         _ count: Int, inside scope: ReentrantScope?, timeout: Duration?,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
-        var entrance = try entrance(for: count)
-        // A wait with a timeout ends by itself, so it is not refused for fear of a deadlock.
+        var queue = try queue(for: count)
+        // A wait with a timeout cannot block indefinitely, so it skips the deadlock check.
         if timeout == nil,
             let held = scope?.heldPermits
                 ?? HeldPermits(of: EnclosingLeases(of: client).awaitingCurrentTask.leases(on: path))
         {
-            var policy = entrance.policy
+            var policy = queue.policy
             policy.held = held
-            entrance = QueueEntrance(entrance, policy: policy)
+            queue = QueueEntrance(queue, policy: policy)
         }
         guard let transition else {
-            return try await entrance.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+            return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
         }
-        try entrance.check(timeout)
+        try queue.check(timeout)
         return try await transition.acquire(
-            count, entrance, timeout: timeout, onPosition: onPosition, file: file, line: line)
+            count, queue, timeout: timeout, onPosition: onPosition, file: file, line: line)
     }
 
-    /// Takes permits if they are free and nobody waits; otherwise returns `nil`. See
+    /// Acquires permits if they are free and no other contender is waiting, and returns `nil` otherwise. See
     /// ``DistributedLock/tryAcquire(file:line:)``.
     public func tryAcquire(
         permits count: Int = 1, file: String = #fileID, line: Int = #line
@@ -130,10 +139,10 @@ public struct DistributedSemaphore: Sendable {
         try await tryAcquire(permits: count, timeout: .zero, file: file, line: line)
     }
 
-    /// Waits for permits for at most `timeout`; returns `nil` if they were not obtained by then. See
+    /// Waits up to `timeout` for permits, and returns `nil` if they are not acquired in time. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
-    /// - Throws: What ``acquire(permits:timeout:onPosition:file:line:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``acquire(permits:timeout:onPosition:file:line:)``, except `timedOut`.
     public func tryAcquire(
         permits count: Int = 1, timeout: Duration, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
@@ -142,11 +151,10 @@ public struct DistributedSemaphore: Sendable {
         }
     }
 
-    /// Runs `body` while holding permits. Works like ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` in
-    /// all respects.
+    /// Runs `body` while holding permits. Behaves like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``acquire(permits:timeout:onPosition:file:line:)`` throws; what `body` throws;
-    ///   ``LockError/lost(_:_:token:)``.
+    /// - Throws: Any error thrown by ``acquire(permits:timeout:onPosition:file:line:)`` or by `body`, or
+    ///   ``LockError/lost(_:_:token:)`` if the permits are lost.
     public func withPermits<R>(
         _ count: Int = 1,
         timeout: Duration? = nil,
@@ -158,9 +166,10 @@ public struct DistributedSemaphore: Sendable {
         try await joinOrAcquire(count, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
-    /// Runs `body` while holding permits if they are free and nobody waits; otherwise returns `nil` without running it.
+    /// Runs `body` while holding permits, if they are free and no other contender is waiting. Otherwise, returns `nil`
+    /// without running `body`.
     ///
-    /// - Throws: What ``withPermits(_:timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``withPermits(_:timeout:isolation:file:line:_:)``, except `timedOut`.
     public func withPermitsIfAvailable<R>(
         _ count: Int = 1,
         isolation: isolated (any Actor)? = #isolation,
@@ -171,10 +180,11 @@ public struct DistributedSemaphore: Sendable {
         try await withPermitsIfAvailable(count, timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding permits if they are obtained within `timeout`; otherwise returns `nil` without running
-    /// it. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    /// Runs `body` while holding permits, if they are acquired within `timeout`. Otherwise, returns `nil` without
+    /// running `body`. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``withPermits(_:timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this semaphore.
+    /// - Throws: Any error thrown by ``withPermits(_:timeout:isolation:file:line:_:)``, except a `timedOut` from
+    ///   waiting for this semaphore.
     public func withPermitsIfAvailable<R>(
         _ count: Int = 1,
         timeout: Duration,
@@ -192,26 +202,26 @@ public struct DistributedSemaphore: Sendable {
         _ count: Int, timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> QueueEntrance.BodyLease {
         let begin = ContinuousClock.now
-        var entrance = try entrance(for: count)
-        // During an update there may be fewer permits than this program names.
+        var queue = try queue(for: count)
+        // During a rolling update, the path may have fewer permits than this process specifies.
         if let transition, options.isReentrant {
-            let available = try await transition.available(entrance, timeout: timeout)
-            entrance = QueueEntrance(entrance, policy: .permits(count, of: available))
+            let available = try await transition.available(queue, timeout: timeout)
+            queue = QueueEntrance(queue, policy: .permits(count, of: available))
         }
-        return try await entrance.joinOrAcquire(timeout: timeout?.rest(since: begin), file: file, line: line) {
-            rest, outer async throws(LockError) in
-            try await acquire(count, inside: outer, timeout: rest, onPosition: nil, file: file, line: line)
+        return try await queue.joinOrAcquire(timeout: timeout?.rest(since: begin), file: file, line: line) {
+            remaining, outer async throws(LockError) in
+            try await acquire(count, inside: outer, timeout: remaining, onPosition: nil, file: file, line: line)
         }
     }
 
-    private func entrance(for count: Int) throws(LockError) -> QueueEntrance {
+    private func queue(for count: Int) throws(LockError) -> QueueEntrance {
         guard (1...permits).contains(count) else {
             throw .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "acquire", path: path,
-                    detail: "asked for \(count) permits: ask for between 1 and \(permits)"))
+                    detail: "the number of permits to acquire must be between 1 and \(permits), but is \(count)"))
         }
-        return count == 1 ? entrance : QueueEntrance(entrance, policy: .permits(count, of: permits))
+        return count == 1 ? queue : QueueEntrance(queue, policy: .permits(count, of: permits))
     }
 }
 

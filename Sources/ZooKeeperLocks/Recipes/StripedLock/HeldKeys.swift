@@ -1,16 +1,16 @@
 import Locking
 import ZooKeeper
 
-/// The keys that the body of a ``StripedLock`` holds. Nested calls for other keys of the same stripes join its lease.
+/// The keys held by one ``StripedLock`` body. Nested calls for other keys in the same stripes join the body's lease.
 ///
-/// Only calls that the body is certain to await can join, so the lease outlives all of them. They are admitted one at a
-/// time, just as the stripe itself would serve them.
+/// A call can join only if the body is certain to await it, so the lease outlives every call that joins. Calls are
+/// admitted one at a time, as they would be by the stripe's own queue.
 final class HeldKeys: Sendable {
     let lease: Lease
     private let path: NodePath
     let layout: StripeLayout
     private let keys: [String]
-    /// Set if the lease was joined; it has to be left when the body ends.
+    /// The scope to leave when the body finishes, if this call joined an outer lease.
     private let joinedScope: ReentrantScope?
     /// Created by the first call that joins.
     private let scope = Locked<ReentrantScope?>(nil)
@@ -23,7 +23,7 @@ final class HeldKeys: Sendable {
         self.lease = lease
     }
 
-    /// Returns the keys of `lock` that the current task holds through the bodies that await it, innermost last.
+    /// Returns the keys of `lock` held by the enclosing bodies that await the current task, innermost last.
     static func enclosing(in lock: StripedLock) -> [HeldKeys] {
         RunningBody.enclosing.compactMap { enclosing in
             guard enclosing.awaitsCurrentTask, enclosing.body.belongs(to: lock.client),
@@ -33,11 +33,11 @@ final class HeldKeys: Sendable {
         }
     }
 
-    /// Returns the body that a request for `keys` can join; `nil` if no single lease covers all of their stripes, or if
-    /// one of the keys is already held. A striped lock is not reentrant.
+    /// Returns the enclosing body that a request for `keys` can join. Returns `nil` if no single lease covers all of
+    /// the keys' stripes, or if one of the keys is already held, because a striped lock is not reentrant.
     static func joinable(for keys: [String], among enclosing: [HeldKeys]) -> HeldKeys? {
         guard !enclosing.isEmpty else { return nil }
-        // Keys are compared by their bytes, as the hash does.
+        // Compare keys by their UTF-8 bytes, to match the stripe hash.
         let held = Set(enclosing.flatMap(\.keys).map { Array($0.utf8) })
         guard !keys.isEmpty, !keys.contains(where: { held.contains(Array($0.utf8)) }) else { return nil }
         return enclosing.last { outer in
@@ -51,13 +51,13 @@ final class HeldKeys: Sendable {
     ///
     /// - Returns: `nil` if the lease has been released in the meantime.
     func join(_ keys: [String], timeout: Duration?, file: String, line: Int) async throws(LockError) -> HeldKeys? {
-        let entrance = lease.contender.entrance
+        let queue = lease.contender.entrance
         let outer = scope.withLock { scope in
-            let outer = scope ?? ReentrantScope(lease, of: entrance, within: nil)
+            let outer = scope ?? ReentrantScope(lease, of: queue, within: nil)
             scope = outer
             return outer
         }
-        let joined = try await entrance.join(outer, until: timeout.map { .now + $0.bounded }, file: file, line: line)
+        let joined = try await queue.join(outer, until: timeout.map { .now + $0.bounded }, file: file, line: line)
         return joined.map { HeldKeys(keys, at: path, layout: layout, lease: $0.lease, joinedScope: $0.scope) }
     }
 

@@ -1,7 +1,7 @@
 public import ZooKeeper
 
-/// A lock for each of a very large number of keys, over a fixed number of znodes. Keys are spread over *stripes*, and
-/// two keys of the same stripe exclude each other.
+/// A lock that supports any number of keys with a fixed number of znodes. Each key maps to a *stripe*, and keys in the
+/// same stripe exclude each other.
 ///
 /// ```swift
 /// let orders = try client.stripedLock("/shop/orders", stripes: 64)
@@ -9,48 +9,50 @@ public import ZooKeeper
 /// try await orders.withLocks(["order-4711", "order-4712"]) { lease in try await merge(4711, 4712) }
 /// ```
 ///
-/// A key's stripe is its hash (``StripeHash``: 64-bit FNV-1a of the key's UTF-8 bytes) modulo the number of stripes.
-/// The name of the hash and the number are stored in the data of the path. A program that disagrees with them is
-/// refused (``LockError/stripesDisagree(_:expected:found:)``), since two programs that disagree would not exclude each
-/// other. To change the number in a new version, name both numbers (``init(_:stripes:replacing:client:options:)``).
-/// Each stripe is a lock of its own, such as `<path>/stripe-00007`.
+/// Each stripe is a separate lock with a path such as `<path>/stripe-00007`. A key's stripe is its ``StripeHash``
+/// (64-bit FNV-1a of the key's UTF-8 bytes) modulo the number of stripes.
 ///
-/// Several keys are locked together, as a ``MultiLock`` does with several locks: all or none, in one transaction,
-/// without deadlocks, provided that each task acquires all of its keys in one call.
+/// The name of the hash function and the number of stripes are stored in the znode at the lock's path. Clients with
+/// different layouts would not exclude each other, so a client whose layout does not match gets
+/// ``LockError/stripesDisagree(_:expected:found:)``. To change the number in a rolling update, pass both numbers to
+/// ``init(_:stripes:replacing:client:options:)``.
+///
+/// Multiple keys are locked atomically in one transaction, as with ``MultiLock``. This cannot deadlock, provided that
+/// each task acquires all of its keys in one call.
 ///
 /// If a body requests other keys whose stripes it already holds, the nested `withLock` joins the outer lease and has
 /// the same fencing token. Child tasks of the body join one at a time. Calls without a body and calls with a timeout of
 /// zero never join. A request for a key that the body holds, or for a mix of held and other stripes, throws
 /// ``LockError/wouldDeadlock(_:_:)``, or times out if it has a timeout.
 public struct StripedLock: Sendable {
-    /// The settings of each stripe; the same as those of a lock.
+    /// The options for each stripe, which are the same as for ``DistributedLock``.
     public typealias Options = DistributedLock.Options
 
-    /// The path below which the stripes are.
+    /// The parent path of the stripes.
     public let path: NodePath
     /// The client whose session holds the stripes.
     public let client: ZooKeeperClient
-    /// How keys are spread over the stripes.
+    /// The mapping from keys to stripes.
     public let layout: StripeLayout
-    /// The settings that the lock was created with.
+    /// The options that the lock was created with.
     public let options: Options
-    /// Set if the path may have another layout.
+    /// Set during a rolling update, when the path may still store a different layout.
     var transition: StripeTransition?
 
     /// The number of stripes.
     public var stripes: Int { layout.count }
 
-    /// The largest number of stripes that one path may have.
+    /// The maximum number of stripes under one path.
     public static let maximumStripes = 65536
 
     /// Creates a striped lock at `path`.
     ///
     /// - Parameters:
-    ///   - path: The znode above the stripes.
-    ///   - stripes: The number of stripes in all, up to ``maximumStripes``. Choose several times the number of keys
-    ///     that are held at the same time. All programs that use the path have to name the same number.
-    ///   - client: The client in whose sessions the contenders stand.
-    ///   - options: The settings of every contender.
+    ///   - path: The parent path of the stripes.
+    ///   - stripes: The number of stripes, up to ``maximumStripes``. Choose several times the number of keys that you
+    ///     expect to be held concurrently. All clients of the path must specify the same number.
+    ///   - client: The client whose session owns the contenders' znodes.
+    ///   - options: The options that apply to every contender.
     /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`.
     public init(
         _ path: NodePath, stripes: Int, client: ZooKeeperClient, options: Options = Options()
@@ -58,26 +60,26 @@ public struct StripedLock: Sendable {
         guard (1...Self.maximumStripes).contains(stripes) else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "striped lock", path: path,
-                detail: "\(stripes) stripes: name between 1 and \(Self.maximumStripes)")
+                detail: "stripes must be between 1 and \(Self.maximumStripes), but is \(stripes)")
         }
         guard path != .root else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "striped lock", path: path,
-                detail: "the root cannot have stripes: name a path below it")
+                detail: "the root znode cannot be a striped lock; use a path below it")
         }
         self.path = path
         self.client = client
         self.options = options
         layout = StripeLayout(count: stripes)
-        // The same checks apply to each stripe.
+        // Validating one stripe is enough, because the same checks apply to all of them.
         _ = try lock([layout.path(ofStripe: stripes - 1, at: path)], layout)
     }
 
-    /// The layout that keys are locked by: the path's, as far as it is known.
+    /// The layout used to lock keys, which is the last known layout of the path.
     private var current: StripeLayout { transition?.current ?? layout }
 
-    /// Returns the number of the stripe that `key` belongs to. Keys are compared by their UTF-8 bytes, so two Unicode
-    /// spellings of the same text are two keys.
+    /// Returns the index of the stripe that `key` belongs to. Keys are compared by their UTF-8 bytes, so different
+    /// Unicode representations of the same text are different keys.
     public func stripe(of key: some StringProtocol) -> Int {
         current.stripe(of: key)
     }
@@ -95,18 +97,20 @@ public struct StripedLock: Sendable {
 
     // MARK: Acquire and release
 
-    /// Waits for the stripes of all `keys`, as ``MultiLock/acquire(timeout:onPosition:file:line:)`` does for its paths.
+    /// Waits until the stripes of all `keys` are acquired. Behaves like
+    /// ``MultiLock/acquire(timeout:onPosition:file:line:)``.
     ///
     /// - Parameters:
-    ///   - keys: At least one key. Keys that share a stripe take it once.
-    ///   - timeout: The longest time to wait in all; `nil` for no limit. Zero takes the stripes only if all of them are
-    ///     free.
-    ///   - onPosition: Called for each stripe, as by a ``MultiLock``.
-    ///   - file: The file of the call, named in the log if the lease is dropped without a release.
-    ///   - line: The line of the call, for the same.
-    /// - Throws: What ``MultiLock/acquire(timeout:onPosition:file:line:)`` throws;
-    ///   ``LockError/stripesDisagree(_:expected:found:)``; ``LockError/session(_:)`` with `invalidArgument` for no key,
-    ///   or for more than ``MultiLock/maximumPaths`` stripes at once.
+    ///   - keys: One or more keys. A stripe that several keys share is acquired once.
+    ///   - timeout: The maximum total time to wait, or `nil` for no limit. With a timeout of zero, the stripes are
+    ///     acquired only if all of them are free.
+    ///   - onPosition: Called with the contender's position in each stripe's queue, as for ``MultiLock``.
+    ///   - file: The caller's file, which is logged if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: Any error thrown by ``MultiLock/acquire(timeout:onPosition:file:line:)``,
+    ///   ``LockError/stripesDisagree(_:expected:found:)`` if the path stores a different layout, or
+    ///   ``LockError/session(_:)`` with `invalidArgument` if `keys` is empty or covers more than
+    ///   ``MultiLock/maximumPaths`` stripes.
     public func acquire(
         _ keys: [String],
         timeout: Duration? = nil,
@@ -123,9 +127,9 @@ public struct StripedLock: Sendable {
             } catch {
                 throw .session(error)
             }
-            let rest = timeout?.rest(since: begin)
+            let remaining = timeout?.rest(since: begin)
             do throws(LockError) {
-                return try await lock.acquire(timeout: rest, onPosition: onPosition, file: file, line: line)
+                return try await lock.acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
             } catch {
                 guard let transition, case .stripesDisagree(_, _, let found) = error else { throw error }
                 guard transition.learn(found, after: layout) else {
@@ -135,7 +139,7 @@ public struct StripedLock: Sendable {
         }
     }
 
-    /// Takes the stripes of all `keys` if all of them are free; otherwise returns `nil`. See
+    /// Acquires the stripes of all `keys` if all of them are free, and returns `nil` otherwise. See
     /// ``MultiLock/tryAcquire(file:line:)``.
     public func tryAcquire(
         _ keys: [String], file: String = #fileID, line: Int = #line
@@ -143,10 +147,10 @@ public struct StripedLock: Sendable {
         try await tryAcquire(keys, timeout: .zero, file: file, line: line)
     }
 
-    /// Waits for the stripes of all `keys` for at most `timeout`; returns `nil` if they were not obtained by then. See
+    /// Waits up to `timeout` for the stripes of all `keys`, and returns `nil` if they are not acquired in time. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
-    /// - Throws: What ``acquire(_:timeout:onPosition:file:line:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``acquire(_:timeout:onPosition:file:line:)``, except `timedOut`.
     public func tryAcquire(
         _ keys: [String], timeout: Duration, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease? {
@@ -155,11 +159,11 @@ public struct StripedLock: Sendable {
         }
     }
 
-    /// Runs `body` while holding the stripe of `key`. Works like
-    /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)`` in all respects.
+    /// Runs `body` while holding the stripe of `key`. Behaves like
+    /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``acquire(_:timeout:onPosition:file:line:)`` throws; what `body` throws;
-    ///   ``LockError/lost(_:_:token:)``.
+    /// - Throws: Any error thrown by ``acquire(_:timeout:onPosition:file:line:)`` or by `body`, or
+    ///   ``LockError/lost(_:_:token:)`` if the lock is lost.
     public func withLock<R>(
         _ key: String,
         timeout: Duration? = nil,
@@ -171,9 +175,10 @@ public struct StripedLock: Sendable {
         try await withLocks([key], timeout: timeout, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding the stripe of `key` if the stripe is free; otherwise returns `nil` without running it.
+    /// Runs `body` while holding the stripe of `key`, if the stripe is free. Otherwise, returns `nil` without running
+    /// `body`.
     ///
-    /// - Throws: What ``withLock(_:timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    /// - Throws: Any error thrown by ``withLock(_:timeout:isolation:file:line:_:)``, except `timedOut`.
     public func withLockIfAvailable<R>(
         _ key: String,
         isolation: isolated (any Actor)? = #isolation,
@@ -184,10 +189,11 @@ public struct StripedLock: Sendable {
         try await withLocksIfAvailable([key], isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding the stripe of `key` if it is obtained within `timeout`; otherwise returns `nil` without running it. See
-    /// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    /// Runs `body` while holding the stripe of `key`, if the stripe is acquired within `timeout`. Otherwise, returns
+    /// `nil` without running `body`. See ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
     ///
-    /// - Throws: What ``withLock(_:timeout:isolation:file:line:_:)`` throws, except a `timedOut` of this lock.
+    /// - Throws: Any error thrown by ``withLock(_:timeout:isolation:file:line:_:)``, except a `timedOut` from waiting
+    ///   for this lock.
     public func withLockIfAvailable<R>(
         _ key: String,
         timeout: Duration,
@@ -200,9 +206,9 @@ public struct StripedLock: Sendable {
             [key], timeout: timeout, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding the stripes of all `keys`: all of them or none.
+    /// Acquires the stripes of all `keys` atomically, and runs `body` while holding them.
     ///
-    /// - Throws: What ``withLock(_:timeout:isolation:file:line:_:)`` throws.
+    /// - Throws: The same errors as ``withLock(_:timeout:isolation:file:line:_:)``.
     public func withLocks<R>(
         _ keys: [String],
         timeout: Duration? = nil,
@@ -214,10 +220,10 @@ public struct StripedLock: Sendable {
         try await joinOrAcquire(keys, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
-    /// Runs `body` while holding the stripes of all `keys` if all of them are free; otherwise returns `nil` without
-    /// running it.
+    /// Runs `body` while holding the stripes of all `keys`, if all of them are free. Otherwise, returns `nil` without
+    /// running `body`.
     ///
-    /// - Throws: What ``withLock(_:timeout:isolation:file:line:_:)`` throws, except `timedOut`.
+    /// - Throws: The same errors as ``withLock(_:timeout:isolation:file:line:_:)``, except `timedOut`.
     public func withLocksIfAvailable<R>(
         _ keys: [String],
         isolation: isolated (any Actor)? = #isolation,
@@ -228,10 +234,10 @@ public struct StripedLock: Sendable {
         try await withLocksIfAvailable(keys, timeout: .zero, isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` while holding the stripes of all `keys` if they are obtained within `timeout`; otherwise returns `nil` without running
-    /// it.
+    /// Runs `body` while holding the stripes of all `keys`, if they are acquired within `timeout`. Otherwise, returns
+    /// `nil` without running `body`.
     ///
-    /// - Throws: What ``withLockIfAvailable(_:timeout:isolation:file:line:_:)`` throws.
+    /// - Throws: The same errors as ``withLockIfAvailable(_:timeout:isolation:file:line:_:)``.
     public func withLocksIfAvailable<R>(
         _ keys: [String],
         timeout: Duration,
@@ -245,7 +251,7 @@ public struct StripedLock: Sendable {
         }?.run(body, isolation: isolation)
     }
 
-    /// Joins the lease of an enclosing body if that covers the stripes of `keys`; otherwise acquires the stripes.
+    /// Joins the lease of an enclosing body if it covers the stripes of `keys`. Otherwise, acquires the stripes.
     func joinOrAcquire(
         _ keys: [String], timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> HeldKeys {
