@@ -1,9 +1,33 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// The settings of every target.
-let settings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
+/// Whether to build only the portable subset: the client, the locks and the in-memory ensemble, without the C client.
+///
+/// Connecting to real servers requires Linux. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build this subset on Linux too, as
+/// `Tests/portable` does.
+#if os(Linux)
+let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
+#else
+let isPortable = true
+#endif
+
+/// Returns `elements`, or an empty array in the portable build.
+func linuxOnly<Element>(_ elements: [Element]) -> [Element] { isPortable ? [] : elements }
+
+/// Returns `paths` in the portable build, so that they can be excluded from a target, and an empty array otherwise.
+func needsLinux(_ paths: String...) -> [String] { isPortable ? paths : [] }
+
+/// The settings for targets that are compiled like a typical user's code, without upcoming features.
+let baseSettings: [SwiftSetting] = {
+    var settings: [SwiftSetting] = [.swiftLanguageMode(.v6)]
+    if isPortable { settings.append(.define("PORTABLE")) }
+    if Context.environment["ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS"] == "1" {
+        settings.append(.treatAllWarnings(as: .error))
+    }
+    return settings
+}()
+
+let upcomingFeatures: [SwiftSetting] = [
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0335-existential-any.md
     .enableUpcomingFeature("ExistentialAny"),
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0409-access-level-on-imports.md
@@ -15,12 +39,16 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
+/// The settings for all other targets.
+let settings = baseSettings + upcomingFeatures
+
 extension Target.Dependency {
-    /// A product of another package, which is fetched and built only with the trait.
+    /// Returns a product of another package that is fetched and built only if `trait` is enabled.
     static func product(_ name: String, of package: String, with trait: String) -> Target.Dependency {
         .product(name: name, package: package, condition: .when(traits: [trait]))
     }
 
+    static let logging = product(name: "Logging", package: "swift-log")
     static let argumentParser = product("ArgumentParser", of: "swift-argument-parser", with: "Tools")
     static let subprocess = product("Subprocess", of: "swift-subprocess", with: "Tools")
     static let nioCore = product("NIOCore", of: "swift-nio", with: "Tools")
@@ -34,22 +62,19 @@ extension Target.Dependency {
 
 let package = Package(
     name: "swift-zookeeper-locks",
+    platforms: [.macOS(.v15)],
     products: [
         .library(name: "ZooKeeper", targets: ["ZooKeeper"]),
         .library(name: "ZooKeeperLocks", targets: ["ZooKeeperLocks"]),
         .library(name: "ZooKeeperTestKit", targets: ["ZooKeeperTestKit"]),
-        .library(name: "ZooKeeperFaultKit", targets: ["ZooKeeperFaultKit"]),
-        .executable(name: "zklock", targets: ["zklock"]),
-        .executable(name: "fair-queue", targets: ["fair-queue"]),
-        .executable(name: "leader-election", targets: ["leader-election"]),
     ],
-    // Without any of these, `ZooKeeper` and `ZooKeeperLocks` need swift-log and nothing else.
+    // With all traits disabled, `ZooKeeper` and `ZooKeeperLocks` depend only on swift-log.
     traits: [
-        .trait(name: "ServiceLifecycleSupport", description: "A client and an election as services of a group."),
-        .trait(name: "MetricsSupport", description: "Metrics of locks, sessions and requests, by swift-metrics."),
-        .trait(name: "DistributedTracingSupport", description: "Spans for the wait and the hold of a lock."),
-        .trait(name: "ConfigurationSupport", description: "Settings from swift-configuration."),
-        .trait(name: "Tools", description: "`zklock`, the test kits and the examples."),
+        .trait(name: "ServiceLifecycleSupport", description: "Runs a client or an election in a ServiceGroup."),
+        .trait(name: "MetricsSupport", description: "Reports lock, session and request metrics to swift-metrics."),
+        .trait(name: "DistributedTracingSupport", description: "Records spans for waiting for and holding a lock."),
+        .trait(name: "ConfigurationSupport", description: "Reads client settings from swift-configuration."),
+        .trait(name: "Tools", description: "Builds `zklock`, the test kits and the examples."),
         .default(enabledTraits: [
             "ServiceLifecycleSupport", "MetricsSupport", "DistributedTracingSupport", "ConfigurationSupport", "Tools",
         ]),
@@ -60,124 +85,51 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-metrics", from: "2.10.1"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.3.0"),
         .package(url: "https://github.com/apple/swift-configuration", from: "1.0.0", traits: []),
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
-        // Child processes: the TestKit's servers and the demonstration's workers.
-        .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
-        // The FaultKit's proxy, and nothing else; fair-queue builds it too, for its partition.
-        .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
-        // `swift package generate-documentation`. No target uses it, so it is not fetched for other packages.
+        // Provides `swift package generate-documentation`. No target uses it, so dependent packages do not fetch it.
         .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.4.0"),
     ],
     targets: [
-        // The declarations of the C client; its library is opened when a program runs.
-        .systemLibrary(name: "CZooKeeper", providers: [.apt(["libzookeeper-mt-dev"])]),
-        // Locks within a process; a module of its own, so that all others have it inlined.
+        // The in-process mutex. It is a separate module so that every other module can inline it.
         .target(name: "Locking", swiftSettings: settings),
-        .systemLibrary(name: "CProcess"),
-        // For `zklock`, and for programs of the tests.
-        .target(name: "ProcessControl", dependencies: ["CProcess"], swiftSettings: settings),
         .target(
             name: "ZooKeeper",
-            dependencies: [
-                "CZooKeeper", "Locking", .product(name: "Logging", package: "swift-log"), .serviceLifecycle, .metrics,
-                .configuration,
-            ],
+            dependencies: ["Locking", .logging, .serviceLifecycle, .metrics, .configuration]
+                + linuxOnly(["CZooKeeper"]),
+            exclude: needsLinux("CTransport", "Platform/Linux"),
             swiftSettings: settings
         ),
         .target(
             name: "ZooKeeperLocks",
-            dependencies: [
-                "Locking", "ZooKeeper", .product(name: "Logging", package: "swift-log"), .serviceLifecycle, .metrics,
-                .tracing,
-            ],
+            dependencies: ["Locking", "ZooKeeper", .logging, .serviceLifecycle, .metrics, .tracing],
             swiftSettings: settings
         ),
         .target(
             name: "ZooKeeperTestKit",
-            dependencies: ["Locking", "ZooKeeper", .subprocess],
+            dependencies: ["Locking", "ZooKeeper"] + linuxOnly([.subprocess]),
+            // Everything that starts real servers.
+            exclude: needsLinux(
+                "Process", "Server", "Scoped.swift", "TestEnsemble.swift", "TestEnsemble+Configuration.swift",
+                "TestEnsemble+Leader.swift", "TestServer.swift", "TestServer+Configuration.swift",
+                "TestServer+Control.swift", "TestServer+Readiness.swift", "TestServer+Session.swift"),
             swiftSettings: settings
         ),
-        // The only target that uses NIO.
-        .target(
-            name: "ZooKeeperFaultKit",
-            dependencies: [
-                "Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
-                .nioCore, .nioPosix,
-            ],
-            swiftSettings: settings
-        ),
-        // What the command-line tools read and write in the same way: durations, JSON lines, terminals.
-        .target(
-            name: "ToolArguments",
-            dependencies: ["ZooKeeper", .argumentParser],
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "zklock",
-            dependencies: [
-                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks",
-                .argumentParser,
-                .product(name: "Logging", package: "swift-log"),
-            ],
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "fair-queue",
-            dependencies: [
-                "Locking", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
-                .argumentParser,
-                .product(name: "Logging", package: "swift-log"),
-                .subprocess,
-            ],
-            path: "examples/FairQueue",
-            swiftSettings: settings
-        ),
-        .executableTarget(
-            name: "leader-election",
-            dependencies: [
-                "ToolArguments", "ZooKeeper", "ZooKeeperLocks",
-                .argumentParser,
-            ],
-            path: "examples/LeaderElection",
-            swiftSettings: settings
-        ),
-        // Programs to copy from; `EverydayTests` runs them.
+        // Examples for users to copy. `EverydayTests` runs them.
         .target(
             name: "Everyday", dependencies: ["ZooKeeper", "ZooKeeperLocks"], path: "examples/Everyday",
-            // As the code of most users is built.
-            swiftSettings: [.swiftLanguageMode(.v6)]
+            swiftSettings: baseSettings
         ),
-        // What the tests have in common.
+        // Helpers shared by the test targets.
         .target(
             name: "TestSupport",
-            dependencies: [
-                "Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
-                .product(name: "Logging", package: "swift-log"),
-            ],
+            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .logging],
             path: "Tests/TestSupport",
-            // As the tests that use it.
-            swiftSettings: [.swiftLanguageMode(.v6)]),
-        // A process for the tests to kill.
-        .executableTarget(
-            name: "test-worker",
-            dependencies: [
-                "ProcessControl", "ZooKeeper", "ZooKeeperLocks", .product(name: "Logging", package: "swift-log"),
-            ],
-            path: "Tests/Worker",
-            swiftSettings: settings),
-        // Our part in the tests with other libraries.
-        .executableTarget(
-            name: "interop-worker",
-            dependencies: ["ZooKeeper", "ZooKeeperLocks", .product(name: "Logging", package: "swift-log")],
-            path: "Tests/Interop/swift",
-            swiftSettings: settings),
-        // The folders of these are named as those of the sources; what they need of servers is in memory.
+            exclude: needsLinux("Patience.swift"),
+            swiftSettings: baseSettings),
+        // Unit tests. Their folders mirror those of the sources, and they use only in-memory servers.
         .testTarget(
             name: "ZooKeeperTests",
-            dependencies: [
-                "Locking", "TestSupport", "ZooKeeper", "ZooKeeperTestKit",
-                .product(name: "Logging", package: "swift-log"),
-            ],
+            dependencies: ["Locking", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging],
+            exclude: needsLinux("CTransport"),
             swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperLocksTests",
@@ -191,63 +143,123 @@ let package = Package(
             swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperTestKitTests", dependencies: ["TestSupport", "ZooKeeper", "ZooKeeperTestKit"],
+            exclude: needsLinux("Server"),
+            swiftSettings: settings),
+    ]
+)
+
+// The C client, the command-line tools, and everything that runs real servers.
+if !isPortable {
+    package.products += [
+        .library(name: "ZooKeeperFaultKit", targets: ["ZooKeeperFaultKit"]),
+        .executable(name: "zklock", targets: ["zklock"]),
+        .executable(name: "fair-queue", targets: ["fair-queue"]),
+        .executable(name: "leader-election", targets: ["leader-election"]),
+    ]
+    package.dependencies += [
+        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
+        // Starts the TestKit's servers and the demo's worker processes.
+        .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
+        // Used only by the FaultKit's proxy, which fair-queue also needs to simulate a network partition.
+        .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
+    ]
+    package.targets += [
+        // The C client's declarations. Its library is loaded at run time.
+        .systemLibrary(name: "CZooKeeper", providers: [.apt(["libzookeeper-mt-dev"])]),
+        .systemLibrary(name: "CProcess"),
+        // Process management for `zklock` and for the tests' executables.
+        .target(name: "ProcessControl", dependencies: ["CProcess"], swiftSettings: settings),
+        // The only target that uses NIO.
+        .target(
+            name: "ZooKeeperFaultKit",
+            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .nioCore, .nioPosix],
+            swiftSettings: settings
+        ),
+        // Input and output code shared by the command-line tools: durations, JSON lines and terminals.
+        .target(
+            name: "ToolArguments",
+            dependencies: ["ZooKeeper", .argumentParser],
+            swiftSettings: settings
+        ),
+        .executableTarget(
+            name: "zklock",
+            dependencies: [
+                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser, .logging,
+            ],
+            swiftSettings: settings
+        ),
+        .executableTarget(
+            name: "fair-queue",
+            dependencies: [
+                "Locking", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
+                .argumentParser, .logging, .subprocess,
+            ],
+            path: "examples/FairQueue",
+            swiftSettings: settings
+        ),
+        .executableTarget(
+            name: "leader-election",
+            dependencies: ["ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
+            path: "examples/LeaderElection",
+            swiftSettings: settings
+        ),
+        // A worker process that the tests kill.
+        .executableTarget(
+            name: "test-worker",
+            dependencies: ["ProcessControl", "ZooKeeper", "ZooKeeperLocks", .logging],
+            path: "Tests/Worker",
+            swiftSettings: settings),
+        // The worker that represents this library in the interoperability tests.
+        .executableTarget(
+            name: "interop-worker",
+            dependencies: ["ZooKeeper", "ZooKeeperLocks", .logging],
+            path: "Tests/Interop/swift",
             swiftSettings: settings),
         .testTarget(
             name: "SimulationTests",
             dependencies: ["Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit"],
-            // A search goes through hundreds of thousands of states, also in a debug build.
+            // Optimize even in debug builds, because a search visits hundreds of thousands of states.
             swiftSettings: settings + [.unsafeFlags(["-O"])]),
         .testTarget(name: "ToolArgumentsTests", dependencies: ["ToolArguments"], swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperFaultKitTests",
             dependencies: [
-                "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
-                .nioCore, .nioPosix,
+                "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit", .nioCore,
+                .nioPosix,
             ],
             swiftSettings: settings),
         .testTarget(
             name: "FairQueueTests",
-            dependencies: [
-                "fair-queue", "TestSupport", "ToolArguments", "ZooKeeperTestKit",
-                .argumentParser,
-            ],
+            dependencies: ["fair-queue", "TestSupport", "ToolArguments", "ZooKeeperTestKit", .argumentParser],
             swiftSettings: settings
         ),
         .testTarget(
             name: "ZklockTests",
-            dependencies: [
-                "zklock", "ToolArguments", "ZooKeeper", "ZooKeeperLocks",
-                .argumentParser,
-            ],
+            dependencies: ["zklock", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
             swiftSettings: settings
         ),
-        // Real servers, real processes.
+        // Tests with real servers and real processes.
         .testTarget(
             name: "IntegrationTests",
             dependencies: [
                 "Locking", "ProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit", "ZooKeeperLocks",
-                "ZooKeeperTestKit",
-                "fair-queue", "leader-election", "test-worker", "zklock",
-                .product(name: "Logging", package: "swift-log"),
-                .subprocess,
+                "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
             ],
-            // Without the other features: as the code of most users is built.
-            swiftSettings: [.swiftLanguageMode(.v6)]
+            swiftSettings: baseSettings
         ),
-        // Real servers under faults.
+        // Fault-injection tests with real servers.
         .testTarget(
             name: "FaultTests",
             dependencies: ["TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit"],
-            swiftSettings: [.swiftLanguageMode(.v6)]
+            swiftSettings: baseSettings
         ),
-        // Real programs that use other libraries.
+        // Tests against processes that use other ZooKeeper libraries.
         .testTarget(
             name: "InteropTests",
             dependencies: [
-                "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "interop-worker",
-                .subprocess,
+                "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "interop-worker", .subprocess,
             ],
-            swiftSettings: [.swiftLanguageMode(.v6)]
+            swiftSettings: baseSettings
         ),
     ]
-)
+}

@@ -1,7 +1,7 @@
 #ifndef CZOOKEEPER_IMPORTS_H
 #define CZOOKEEPER_IMPORTS_H
 
-// Redirects the calls that one shared library makes to a function of another. See `SystemCalls.swift` for the reason.
+// Redirects one shared library's calls to an imported function. `SystemCalls.swift` explains why this is needed.
 
 #include <link.h>
 #include <stdbool.h>
@@ -9,7 +9,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-// Whether the dynamic linker has made the page at `page` read-only after it relocated the library.
+// Returns whether the dynamic linker made `page` read-only after relocating the library.
 static inline bool czk_is_protected(const struct link_map *map, ElfW(Addr) page, ElfW(Addr) page_size) {
     const ElfW(Ehdr) *header = (const ElfW(Ehdr) *)map->l_addr;
     const ElfW(Phdr) *segments = (const ElfW(Phdr) *)(map->l_addr + header->e_phoff);
@@ -29,7 +29,7 @@ static inline ElfW(Addr) czk_dynamic_value(const struct link_map *map, int tag) 
     return 0;
 }
 
-// The same for an address. The dynamic linker has added the load address to it on most architectures, but not on all.
+// Returns a dynamic entry as an address. The dynamic linker adds the load address on most architectures, but not all.
 static inline const void *czk_dynamic_address(const struct link_map *map, int tag) {
     ElfW(Addr) value = czk_dynamic_value(map, tag);
     return (const void *)(value == 0 || value >= map->l_addr ? value : map->l_addr + value);

@@ -1,7 +1,7 @@
 #ifndef CZOOKEEPER_SHIM_H
 #define CZOOKEEPER_SHIM_H
 
-// Only the table of functions says what is never null.
+// Only the function table and its loader have nullability annotations.
 #pragma clang diagnostic ignored "-Wnullability-completeness"
 
 #if !__has_include(<zookeeper/zookeeper.h>)
@@ -21,7 +21,7 @@
 
 #include "imports.h"
 
-// What this package uses of the C client. A name that is missing here cannot be used: the linker does not know the library.
+// The C client's symbols that this package uses. The library is not linked, so add a symbol here before using it.
 #define CZK_FUNCTIONS(X)                                                                                                   \
     X(is_unrecoverable) X(zoo_acreate2_ttl) X(zoo_add_auth) X(zoo_adelete) X(zoo_aget_acl) X(zoo_amulti)                   \
     X(zoo_aremove_watches) X(zoo_aset) X(zoo_aset_acl) X(zoo_async) X(zoo_awexists) X(zoo_awget) X(zoo_awget_children2)    \
@@ -45,7 +45,7 @@ struct czk_client {
 #undef X
 };
 
-// Fills the table from an opened library. Returns the first name that it does not have, or NULL.
+// Fills the table from a loaded library. Returns the name of the first missing symbol, or NULL on success.
 static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_client *_Nonnull client) {
     void *symbol;
 #define X(name)                                                                                                            \
@@ -61,16 +61,16 @@ static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_
     return NULL;
 }
 
-// Declared by the system's headers only for _GNU_SOURCE.
+// The system headers declare these only if _GNU_SOURCE is defined.
 int pipe2(int descriptors[2], int flags);
 int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *due);
 
-// Variadic in C, as the next ones.
+// Wrappers for fcntl and prctl, which are variadic.
 static inline int czk_close_on_exec(int descriptor) { return fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
 
 static inline void czk_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
-// Room for 16 bytes.
+// `name` must have room for 16 bytes.
 static inline void czk_thread_name(char *name) { prctl(PR_GET_NAME, name, 0, 0, 0); }
 
 #endif

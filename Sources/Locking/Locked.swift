@@ -1,18 +1,20 @@
-#if THREAD_SANITIZER
+#if THREAD_SANITIZER && canImport(Glibc)
 import Glibc
+#elseif THREAD_SANITIZER
+import Darwin
 #else
 public import Synchronization
 #endif
 
-/// State protected by a lock: the only form of mutual exclusion in this package.
+/// State protected by a mutex. This is the only form of in-process mutual exclusion in the package.
 ///
-/// Keep the bodies short: no I/O, no callback and no resumption of a task while the lock is held.
+/// Keep critical sections short. Do not perform I/O, invoke a callback or resume a task while holding the lock.
 ///
-/// When built with `-D THREAD_SANITIZER`, this uses a pthread mutex. The sanitizer does not see that `Synchronization.Mutex`, which
-/// waits by futex on Linux, orders the threads, and would report races where there are none.
+/// With `-D THREAD_SANITIZER`, this type uses a pthread mutex. The sanitizer does not recognize the futex-based
+/// `Synchronization.Mutex` on Linux as synchronization, and would report false data races.
 ///
-/// The methods are inlinable because what other modules do under a lock is on the path of each acquire, and takes several times as
-/// long when it is not specialised.
+/// The methods are inlinable because other modules call them on every acquire, and the calls take several times as long
+/// when they are not specialized.
 public struct Locked<State: ~Copyable>: ~Copyable, Sendable {
     #if THREAD_SANITIZER
     private let storage: PthreadStorage<State>
@@ -31,7 +33,7 @@ public struct Locked<State: ~Copyable>: ~Copyable, Sendable {
         return try body(&storage.state.pointee)
     }
 
-    /// Runs `body` with the state if the lock is free at once. Returns `nil` if somebody else has the lock.
+    /// Runs `body` with the state if the lock is available. Returns `nil` without waiting if another thread holds it.
     public borrowing func withLockIfAvailable<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending State) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result? {
@@ -54,7 +56,7 @@ public struct Locked<State: ~Copyable>: ~Copyable, Sendable {
         try mutex.withLock(body)
     }
 
-    /// Runs `body` with the state if the lock is free at once. Returns `nil` if somebody else has the lock.
+    /// Runs `body` with the state if the lock is available. Returns `nil` without waiting if another thread holds it.
     @inlinable public borrowing func withLockIfAvailable<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending State) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result? {

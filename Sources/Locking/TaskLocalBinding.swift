@@ -2,13 +2,13 @@
 ///
 /// Child tasks (`async let`, task groups) read their parent's storage, whereas `Task { }` copies the values into
 /// storage of its own (SE-0311). Two running tasks therefore have the same binding only if they belong to the same tree
-/// of structured tasks. The standard library offers no other way to tell a child task from an unstructured one.
+/// of structured tasks. The standard library offers no other way to distinguish a child task from an unstructured one.
 package struct TaskLocalBinding: Equatable, Sendable {
     fileprivate let address: UInt
 }
 
 extension TaskLocal {
-    /// The binding that the current task reads this value from; `nil` if the value is not bound.
+    /// The binding from which the current task reads this value, or `nil` if the value is not bound.
     package var binding: TaskLocalBinding? {
         // The runtime identifies a task-local value by the address of this object. No pointer is dereferenced here.
         taskLocalStorage(key: Unmanaged.passUnretained(self).toOpaque()).map {

@@ -1,19 +1,18 @@
 internal import CZooKeeper
-import Glibc
 import Locking
 
-/// The servers that the C client connects to.
+/// Manages the list of servers that the C client connects to.
 extension Bridge {
-    /// An address of this machine where nobody listens. Its host is different from that of every server: the C client keeps
-    /// its connection if the new list has a server with the same host, whatever the port.
+    /// A loopback address on which no server listens. Its host must differ from that of every real server, because the
+    /// C client keeps its connection if the new list contains the same host, even with a different port.
     static let nowhere = "127.255.255.254:1"
 
     /// The numeric addresses to connect to.
     var hosts: [String] { handle.withLock { ($0.home ?? $0.hosts.addresses) + $0.spareHosts } }
 
-    /// Replaces the numeric addresses to connect to. The C client may move the connection for balance.
+    /// Replaces the numeric addresses to connect to. The C client may move to another server to balance the load.
     ///
-    /// - Parameter keepsOthers: whether to try the former addresses, too, after the new ones.
+    /// - Parameter keepsOthers: Whether to keep the previous addresses and try them after the new ones.
     func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool = false) {
         guard !addresses.isEmpty else { return }
         handle.withLock { setHosts(addresses, keepingOthers: keepsOthers, &$0) }
@@ -21,8 +20,8 @@ extension Bridge {
 
     /// Adds addresses without disturbing a connection.
     ///
-    /// Given a longer list, the C client may move to another server, which fails the requests in flight. So while it is
-    /// connected, the addresses are held back until ``useSpareHosts()``.
+    /// When its list grows, the C client may move to another server, which fails the requests in flight. While it is
+    /// connected, the new addresses are therefore deferred until ``applyDeferredHosts()``.
     func addHosts(_ addresses: [String]) {
         handle.withLock { handle in
             let known = (handle.home ?? handle.hosts.addresses) + handle.spareHosts
@@ -31,7 +30,7 @@ extension Bridge {
         }
     }
 
-    /// Gives the C client the addresses that were held back, unless it is connected.
+    /// Passes the deferred addresses to the C client, unless it is connected.
     func useSpareHosts() { handle.withLock { useSpareHosts(&$0) } }
 
     private func useSpareHosts(_ handle: inout Handle) {
@@ -41,37 +40,38 @@ extension Bridge {
     }
 
     private func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool, _ handle: inout Handle) {
-        let former = keepsOthers ? handle.spareHosts + (handle.home ?? handle.hosts.addresses) : []
-        let addresses = addresses + former.filter { !addresses.contains($0) }
+        let previous = keepsOthers ? handle.spareHosts + (handle.home ?? handle.hosts.addresses) : []
+        let addresses = addresses + previous.filter { !addresses.contains($0) }
         handle.spareHosts = []
         if handle.home != nil { return handle.home = addresses }
-        // The C client may reconnect even if it gets the same addresses again.
+        // Skip an unchanged list, because the C client may reconnect even if the addresses are the same.
         if Set(addresses) != Set(handle.hosts.addresses) { connect(to: addresses, &handle) }
     }
 
     func connect(to addresses: [String], _ handle: inout Handle) {
-        // A session that is being closed needs its connection for that.
+        // Keep the connection of a closing session, which needs it to send the close request.
         guard let pointer = handle.pointer, !handle.isClosing else { return }
-        // New servers come first, so that a client that is moved for balance goes to one of them.
-        let former = handle.hosts.addresses
-        let addresses = addresses.filter { !former.contains($0) } + addresses.filter { former.contains($0) }
+        // Put new servers first, so that load balancing moves the client to one of them.
+        let previous = handle.hosts.addresses
+        let addresses = addresses.filter { !previous.contains($0) } + addresses.filter { previous.contains($0) }
         let list = Self.list(addresses, after: handle.hosts)
         handle.hosts = (addresses, list.count)
         if handle.home == nil { inbox.failures.track(addresses) }
         handle.patience = Patience()
         let servers = list.joined(separator: ",")
-        // The C client compares hosts without their ports, and may stay with a server that is not in the list.
-        let isListed = inbox.content.pointee.server.map { addresses.contains(Self.address($0)) } ?? true
+        // The C client ignores ports when it compares servers, so it may stay connected to one that is not listed.
+        let isListed = inbox.content.pointee.server.map { addresses.contains(HostResolver.address(of: $0)) } ?? true
         let isConnected = inbox.collect {
             if isListed, c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE {
                 _ = c.zoo_set_servers(pointer, servers)
                 if c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE { return true }
             }
-            // The C client would try all places of the new servers first, and these may not answer. So all servers are
-            // made new to it. This also ends an attempt to connect, which may be to a server that never answers.
+            // The C client would first try every entry for the new servers, which may be unresponsive. Setting an
+            // unrelated address first makes it treat all servers as new. This also aborts a connection attempt in
+            // progress, whose server may never respond.
             _ = c.zoo_set_servers(pointer, Self.nowhere)
-            // The other build's own thread usually wakes only after the next call. So it may still count on the former
-            // server, and go through the new list by two places.
+            // The multi-threaded build's I/O thread usually wakes only after the next call. It may then still remember
+            // the previous server, and step through the new list two entries at a time.
             if !client.isThreaded { connectToNobody(pointer) }
             _ = c.zoo_set_servers(pointer, servers)
             return false
@@ -83,40 +83,38 @@ extension Bridge {
         ring(after: .zero, &handle)
     }
 
-    /// Returns the address of a server as ``HostResolver`` writes it, without the brackets of the C client.
-    static func address(_ server: String) -> String { server.filter { !"[]".contains($0) } }
-
-    /// Arranges and repeats the addresses so that the C client (3.8.0) hardly ever tries one twice in a row.
+    /// Orders and repeats the addresses so that the C client (3.8.0) almost never tries the same one twice in a row.
     ///
-    /// A server that accepts a connection but does not answer may cost two thirds of the session timeout. Trying it
-    /// twice then costs the session.
+    /// A server that accepts a connection but does not respond can use up two thirds of the session timeout, so trying
+    /// it twice would let the session expire. The list accounts for these behaviours of the C client:
     ///
-    /// - Until the first connection, and after a change that ended one, the C client tries one address after the other.
-    ///   Later, after each lost connection, it moves on by two places, beginning with the place after that of the first
-    ///   connection. It pauses only when the last address has failed; if the number of addresses is even, it may never
-    ///   try that one (ZOOKEEPER-2466).
-    /// - An attempt may fail for other reasons than its server (see `admitLoss`). So each address has several places.
-    /// - If the number of addresses is even, neighbours change places in every second round. Otherwise the C client
-    ///   would try only every second address for a long time, and those may belong to one machine.
-    /// - The C client takes a list for unchanged if it is as long as the previous one and has all of its hosts,
-    ///   whatever the ports are.
+    /// - It tries the entries in order until the first connection, and again after a list change closes a connection.
+    ///   Otherwise it advances by two entries after each lost connection, starting from the entry after that of the
+    ///   first connection. It pauses only when the last entry has failed, and may never reach that entry if the list
+    ///   has an even length (ZOOKEEPER-2466).
+    /// - An attempt can fail for reasons unrelated to its server (see `handleSilentDisconnect`), so each address
+    ///   appears several times.
+    /// - With an even number of addresses, it would try only every second address for a long time, and those may all
+    ///   belong to one machine. Adjacent addresses are therefore swapped in every second repetition.
+    /// - It treats a list as unchanged if it has the same length as the previous one and contains all of its hosts,
+    ///   regardless of their ports.
     static func list(_ addresses: [String], after previous: (addresses: [String], count: Int)) -> [String] {
         let count = addresses.count
         guard count > 0 else { return [] }
         func host(_ address: String) -> Substring { address[..<(address.lastIndex(of: ":") ?? address.endIndex)] }
-        // The length is odd, and such that the pattern continues from the end of the list to its beginning.
+        // Choose an odd length at which the pattern continues when the list wraps around.
         var length = count == 1 ? 1 : count == 2 ? 7 : count % 2 == 0 ? 3 * count - 1 : 3 * count
         let hosts = Set(addresses.map(host))
         if length == previous.count, previous.addresses.allSatisfy({ hosts.contains(host($0)) }) { length += 2 * count }
-        return (0..<length).map { place in
-            // Two addresses in turn would put the same one at every other place. So their order is a b a a b b a a b …
-            if count == 2 { return addresses[place == 0 || place % 4 > 1 ? 0 : 1] }
-            let (round, index) = place.quotientAndRemainder(dividingBy: count)
+        return (0..<length).map { position in
+            // Alternating two addresses would put the same one in every second entry, so use a b a a b b a a b …
+            if count == 2 { return addresses[position == 0 || position % 4 > 1 ? 0 : 1] }
+            let (round, index) = position.quotientAndRemainder(dividingBy: count)
             return addresses[count % 2 == 0 && round % 2 == 1 ? index ^ 1 : index]
         }
     }
 
-    /// Drops the connection, and makes no new one until the caller has called ``callBack()``.
+    /// Drops the connection, and stays disconnected until a matching call of ``resumeConnection()``.
     func sendAway() {
         handle.withLock { handle in
             handle.absences += 1

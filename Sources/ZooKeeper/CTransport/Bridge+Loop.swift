@@ -2,53 +2,53 @@ internal import CZooKeeper
 import Glibc
 import Locking
 
-/// The calls that the event loop makes to the C client.
+/// Drives the C client from the event loop.
 extension Bridge {
-    /// The pause after a failed attempt to connect. The C client would try again at once, until it has tried all
-    /// servers several times.
+    /// The delay after a failed connection attempt. Without it, the C client would retry immediately until it had tried
+    /// every server several times.
     static let pause = Duration.milliseconds(40)
 
-    /// The state of a handle whose last attempt to connect has failed, or whose connection was lost. It has no name in
-    /// C.
+    /// The state of a handle after a failed connection attempt or a lost connection. The C header has no name for it.
     static let failedState: Int32 = 0
 
-    /// The number of packets to read for one session before others have their turn.
-    private static let portion = 64
+    /// The maximum number of packets to read for one session before the event loop serves the others.
+    private static let maxPacketsPerIteration = 64
 
-    /// Reads what has arrived, sends what is left, connects, keeps the connection alive, and passes the news to the
-    /// session. Only the event loop may call this.
+    /// Reads incoming packets, sends pending data, connects or pings as needed, and delivers the resulting events to
+    /// the session. Only the event loop may call this.
     ///
-    /// - Returns: whether there was nothing more to read.
+    /// - Returns: `true` if no data is left to read.
     func attend(_ readiness: EventLoop.Readiness, _ source: EventLoop.Source) -> Bool {
         if client.isThreaded {
-            if let session = takeMail() { tell(session) }
+            if let session = takeMail() { deliver(session) }
             return true
         }
         var readiness = readiness
-        for _ in 0..<Self.portion {
-            // Reads one packet at a time, since a task may be waiting for its news.
-            let (session, isDone, socket) = handle.withLock { [readiness] in work(&$0, readiness, source) }
-            // Sends a ping, or the rest of a request.
+        for _ in 0..<Self.maxPacketsPerIteration {
+            // Deliver the events after each packet, because a task may be waiting for them.
+            let (session, isDone, socket) = handle.withLock { [readiness] in processPacket(&$0, readiness, source) }
+            // Flush a ping or the remainder of a request.
             Outbox.send(socket)
-            if let session { tell(session) }
+            if let session { deliver(session) }
             if isDone { return true }
             readiness = .read
         }
         return false
     }
 
-    /// - Returns: the session to notify, whether there was nothing more to read, and the socket that may have been
-    ///   written to.
-    private func work(
+    /// Processes at most one incoming packet.
+    ///
+    /// - Returns: The session to notify, whether no data is left to read, and the socket that may need flushing.
+    private func processPacket(
         _ handle: inout Handle, _ readiness: EventLoop.Readiness, _ source: EventLoop.Source
     ) -> (Session?, Bool, Int32) {
         if readiness.contains(.bell) { handle.alarm = nil }
-        // An event of an earlier connection says nothing about this one.
+        // Ignore readiness events from an earlier connection.
         guard let pointer = handle.pointer, source.connection == 0 || source.connection == handle.connection else {
             return (nil, true, -1)
         }
         let isDone = inbox.collect {
-            admitLoss(pointer)
+            handleSilentDisconnect(pointer)
             if handle.isSentAway, handle.socket >= 0 { shutdown(handle.socket, Int32(SHUT_RDWR)) }
             let wasConnected = c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
             let isDone = process(pointer, readiness)
@@ -57,7 +57,7 @@ extension Bridge {
                 handle.socket = -1
                 ring(after: Self.pause, &handle)
             } else if !wasConnected || state != c.ZOO_CONNECTED_STATE || readiness.contains(.bell) {
-                // Until its timer is due, the C client has nothing to do for an established connection except to read.
+                // An established connection skips this call, because it needs only reads until its timer fires.
                 prepare(pointer, &handle)
             }
             if !wasConnected, state == c.ZOO_CONNECTED_STATE { limitSilence(pointer, handle) }
@@ -71,18 +71,19 @@ extension Bridge {
         return (inbox.content.pointee.told.isEmpty ? nil : handle.session, isDone, handle.socket)
     }
 
-    private func tell(_ session: Session) {
-        // Usually there is one notice, and the list need not be copied.
-        if inbox.content.pointee.told.count == 1, let notice = inbox.content.pointee.told.popLast() {
-            return tell(notice, session)
+    private func deliver(_ session: Session) {
+        // Avoid copying the array in the common case of a single event.
+        if inbox.content.pointee.told.count == 1, let event = inbox.content.pointee.told.popLast() {
+            return deliver(event, session)
         }
-        for notice in inbox.content.pointee.told { tell(notice, session) }
-        // The end of a connection may bring very many notices, whose memory is then freed.
-        inbox.content.pointee.told.removeAll(keepingCapacity: inbox.content.pointee.told.count <= Self.portion)
+        for event in inbox.content.pointee.told { deliver(event, session) }
+        // A lost connection can produce a very large number of events. Free their storage in that case.
+        inbox.content.pointee.told.removeAll(
+            keepingCapacity: inbox.content.pointee.told.count <= Self.maxPacketsPerIteration)
     }
 
-    private func tell(_ notice: Inbox.Notice, _ session: Session) {
-        switch notice {
+    private func deliver(_ event: Inbox.Notice, _ session: Session) {
+        switch event {
         case .answered(let id, let result): session.complete(id, result)
         case .fired(let id, let kind): session.fired(id, kind)
         case .firedAt(let path, let list, let kind): session.fired(path, in: list, kind)
@@ -90,19 +91,21 @@ extension Bridge {
         }
     }
 
-    /// - Returns: whether there was nothing more to read.
+    /// Lets the C client read from and write to its socket.
+    ///
+    /// - Returns: `true` if no data is left to read.
     private func process(_ pointer: OpaquePointer, _ readiness: EventLoop.Readiness) -> Bool {
         var events = readiness
         switch c.zoo_state(pointer) {
         case c.ZOO_CONNECTED_STATE:
-            // Reads even if only the timer is due, as happens first after this process was suspended, so that packets
-            // that have arrived by then count as received in time. Writes as well, since the C client sets its watches
-            // again at the end of the handshake, and would otherwise leave that until the socket is ready again.
+            // Read even if only the timer has fired, which is the first event after the process resumes from a pause,
+            // so that packets received in the meantime count as on time. Also write, because the C client restores its
+            // watches at the end of the handshake and would otherwise wait until the socket is ready again.
             events = [.read, .write]
         case c.ZOO_ASSOCIATING_STATE:
             events.insert(.read)
         default:
-            // Nothing can be read yet, and the C client would take that for a failure.
+            // The socket is not readable yet, and the C client would treat a read attempt as a failure.
             if !events.contains(.write) { return true }
         }
         let interest =
@@ -110,12 +113,12 @@ extension Bridge {
         return c.zookeeper_process(pointer, interest) != ZOK.rawValue
     }
 
-    /// Lets the C client do whatever is due: connect, send a ping, or give up a connection that has fallen silent. Then
-    /// makes the event loop wait for what the C client needs next.
+    /// Lets the C client connect, send a ping or close an unresponsive connection, as needed. Then registers the socket
+    /// and the timeout that the C client wants to wait for.
     private func prepare(_ pointer: OpaquePointer, _ handle: inout Handle) {
-        // This client never asks for a read-only connection, so a peer that grants one is not a ZooKeeper server, and
-        // the session is about to be told. Left to itself, the C client would look for another server here, and block
-        // while it waits for an answer.
+        // This client never requests a read-only connection, so a peer that grants one is not a ZooKeeper server, and
+        // the session is about to be notified. In that state the C client would probe for another server here, and
+        // block while it waits for a response.
         guard c.is_unrecoverable(pointer) == 0, c.zoo_state(pointer) != c.ZOO_READONLY_STATE, !handle.isSentAway,
             let loop = handle.loop
         else {
@@ -124,53 +127,56 @@ extension Bridge {
         }
         var (socket, interest, wait) = (Int32(-1), Int32(0), timeval())
         let wasConnected = c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
-        let isGood = c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue
-        // When the C client gives up a connection, it returns the socket that it has closed.
-        handle.socket = isGood ? socket : -1
+        let succeeded = c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue
+        // When the C client abandons a connection, it still returns the socket that it has just closed.
+        handle.socket = succeeded ? socket : -1
         if handle.socket >= 0, c.zoo_state(pointer) != c.ZOO_CONNECTED_STATE {
-            // This may be a new socket, even if its number is that of the last one.
+            // This may be a new socket, even if it reuses the previous descriptor number.
             let next = EventLoop.Source(bridge: loop.number, connection: max(1, handle.connection &+ 1))
-            switch EventLoop.shared.wait(for: socket, of: next) {
+            switch EventLoop.shared.register(socket, as: next) {
             case .added:
                 handle.connection = next.connection
                 handle.patience.attempt = .now
-                // Debian's library lets child processes inherit the socket, and the server would not see it closed.
-                _ = czk_close_on_exec(socket)
+                // Debian's library lets child processes inherit the socket, which would keep the connection open after
+                // this process closes it.
+                Descriptor.setCloseOnExec(socket)
                 // See `Outbox`.
-                Self.setOption(TCP_CORK, 1, of: socket)
-            case .known: if c.zoo_state(pointer) == c.ZOO_ASSOCIATING_STATE { Self.makeRoom(in: socket) }
-            // The event loop cannot watch this socket. Shutting it down makes the C client connect again when the timer
-            // is due.
-            case .refused: shutdown(socket, Int32(SHUT_RDWR))
+                SocketOptions.setCorked(true, on: socket)
+            case .alreadyRegistered: if c.zoo_state(pointer) == c.ZOO_ASSOCIATING_STATE { Self.makeRoom(in: socket) }
+            // The event loop cannot monitor this socket. Shut it down, so that the C client reconnects when the timer
+            // fires.
+            case .failed: shutdown(socket, Int32(SHUT_RDWR))
             }
         }
         var pause = Duration.seconds(wait.tv_sec) + .microseconds(wait.tv_usec)
-        if let rest = giveUpEarly(pointer, &handle) { pause = min(pause, rest) }
-        // After the last server of its list, the C client pauses for a sixtieth of the session timeout, up to 10 s.
-        if isGood, handle.socket < 0 { pause = min(pause, .seconds(1)) }
-        // After a failure, the C client may ask for no pause at all, however often it fails. Only after the
-        // loss of an established connection is none needed.
-        ring(after: isGood ? pause : max(pause, wasConnected ? .milliseconds(1) : Self.pause), &handle)
+        if let remaining = giveUpEarly(pointer, &handle) { pause = min(pause, remaining) }
+        // After the last server in its list, the C client pauses for 1/60 of the session timeout, up to 10 s.
+        if succeeded, handle.socket < 0 { pause = min(pause, .seconds(1)) }
+        // After a failure, the C client may request no delay, however often it has failed. Enforce one, unless an
+        // established connection was just lost.
+        ring(after: succeeded ? pause : max(pause, wasConnected ? .milliseconds(1) : Self.pause), &handle)
     }
 
-    /// Has the kernel end the connection if the server's machine does not acknowledge data for an eighth of the session
-    /// timeout. The C client waits longer for an answer, and locks would be lost although another server works.
+    /// Makes the kernel close the connection if the server's machine does not acknowledge data within 1/8 of the
+    /// session timeout. The C client waits longer for a response, so locks would be lost even though another server is
+    /// available.
     func limitSilence(_ pointer: OpaquePointer, _ handle: Handle) {
-        // With one server there is no alternative, and zero selects the system's default.
+        // With a single server there is no alternative to fail over to. Zero selects the system's default.
         let limit = handle.hosts.addresses.count + handle.spareHosts.count > 1 ? c.zoo_recv_timeout(pointer) / 8 : 0
         if client.isThreaded {
-            inbox.threadedSocket.withLock { if let socket = $0 { Self.setOption(TCP_USER_TIMEOUT, limit, of: socket) } }
+            inbox.threadedSocket.withLock {
+                if let socket = $0 { SocketOptions.setUserTimeout(milliseconds: limit, on: socket) }
+            }
         } else if handle.socket >= 0 {
-            Self.setOption(TCP_USER_TIMEOUT, limit, of: handle.socket)
+            SocketOptions.setUserTimeout(milliseconds: limit, on: handle.socket)
         }
     }
 
-    /// Reports a lost connection that the C client does not report.
+    /// Reports a disconnect that the C client did not report, and fails the requests that were in flight.
     ///
-    /// The C client (3.8.0) closes the connection without reporting it if it cannot send a request or is given other
-    /// servers. Requests that were sent on that connection would stay unanswered until the next connection brings an
-    /// answer that does not fit.
-    private func admitLoss(_ pointer: OpaquePointer) {
+    /// The C client (3.8.0) silently closes the connection if it cannot send a request or is given different servers.
+    /// Requests sent on that connection would stay pending until a mismatched response arrives on the next one.
+    private func handleSilentDisconnect(_ pointer: OpaquePointer) {
         guard hasClosedSilently(pointer) else { return }
         reportLoss()
         if inbox.content.pointee.unanswered > 0 { failAttempt(pointer) }
@@ -181,13 +187,12 @@ extension Bridge {
         inbox.content.pointee.notices.append(.linkChanged(.disconnected))
     }
 
-    /// Starts a connection and shuts it down.
+    /// Starts a connection attempt and makes it fail.
     ///
-    /// When a connection fails while it is being made, the C client also fails the requests of the lost one, and drops
-    /// what it has not sent.
+    /// When an attempt fails, the C client also fails the requests from the lost connection and discards unsent data.
     private func failAttempt(_ pointer: OpaquePointer) {
         var (socket, interest, wait) = (Int32(-1), Int32(0), timeval())
-        // The first call may only end the pause that follows the last server of a list.
+        // The first call may only end the pause that follows the last server in the list.
         for _ in 0..<2 where socket < 0 {
             guard c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue else { return }
         }
@@ -196,7 +201,8 @@ extension Bridge {
         _ = c.zookeeper_process(pointer, c.ZOOKEEPER_READ)
     }
 
-    /// Has the C client try ``nowhere``, the only address it has, so that it forgets the server of its last connection.
+    /// Makes the C client try ``unreachableHost``, which must be its only address, so that it forgets the server of its
+    /// last connection.
     func connectToNobody(_ pointer: OpaquePointer) {
         if hasClosedSilently(pointer) { reportLoss() }
         failAttempt(pointer)
@@ -207,34 +213,21 @@ extension Bridge {
         inbox.content.pointee.isConnected && c.zoo_state(pointer) == c.ZOO_NOTCONNECTED_STATE
     }
 
-    /// Makes the event loop call ``attend(_:_:)`` after `wait`, unless it will do so earlier.
-    func ring(after wait: Duration, _ handle: inout Handle) {
+    /// Makes the event loop call ``processIO(_:_:)`` after `delay`, unless an earlier call is already scheduled.
+    func ring(after delay: Duration, _ handle: inout Handle) {
         guard !client.isThreaded, let loop = handle.loop else { return }
-        let due = Uptime.now + wait
+        let due = Uptime.now + delay
         if let alarm = handle.alarm, alarm <= due { return }
         handle.alarm = due
-        let (seconds, attoseconds) = wait.components
-        // A time of zero would disarm the timer.
-        var specification = itimerspec()
-        specification.it_value = timespec(tv_sec: Int(seconds), tv_nsec: max(1, Int(attoseconds / 1_000_000_000)))
-        timerfd_settime(loop.bell, 0, &specification, nil)
+        loop.wakeup.arm(after: delay)
     }
 
-    /// Makes `socket` take at once whatever the C client sends when a connection begins.
+    /// Enlarges the send buffer of `socket` to hold everything that the C client sends at the start of a connection.
     ///
-    /// After a reconnect, that is one packet with all watches, and each credential. The C client (3.8.0) puts a
-    /// credential ahead of what was not sent yet. So the second one would come into the middle of a large packet, and
-    /// the server would hang up each time.
+    /// After a reconnect, the C client (3.8.0) sends one packet with all watches, and one for each credential. It
+    /// queues a credential ahead of any unsent data. The second credential would therefore land in the middle of a
+    /// partly sent packet, and the server would close the connection every time.
     static func makeRoom(in socket: Int32) {
-        var (size, length) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
-        var wanted = Int32(2 * WatchTable.byteBudget)
-        guard getsockopt(socket, SOL_SOCKET, SO_SNDBUF, &size, &length) == 0, size < wanted else { return }
-        // The system may allow less.
-        setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &wanted, length)
-    }
-
-    static func setOption(_ option: Int32, _ value: Int32, of socket: Int32) {
-        var value = value
-        setsockopt(socket, Int32(IPPROTO_TCP), option, &value, socklen_t(MemoryLayout<Int32>.size))
+        SocketOptions.growSendBuffer(to: Int32(2 * WatchTable.byteBudget), on: socket)
     }
 }

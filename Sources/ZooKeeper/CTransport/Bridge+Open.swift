@@ -3,20 +3,15 @@ import Glibc
 import Locking
 
 extension Bridge {
-    /// The ID and the password of a session, by which the servers recognize it.
-    struct Identity: Sendable {
-        let clientID: clientid_t
-    }
-
-    /// Creates the handle, which starts to connect. Events may arrive before this returns.
+    /// Creates the handle, which starts connecting. Events may arrive before this method returns.
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         let list = Self.list(endpoint.hosts, after: ([], 0))
-        let loop = try joinLoop()
+        let loop = try registerWithEventLoop()
         let failure = handle.withLock { handle -> ZooKeeperError? in
             handle.loop = loop
             let pointer: OpaquePointer
             switch Self.naming(threadsOf: loop.number, { makeHandle(list, timeout: timeout) }) {
-            case .success(let made): pointer = made
+            case .success(let created): pointer = created
             case .failure(let error): return error
             }
             _ = c.zoo_set_servers_resolution_delay(pointer, -1)
@@ -33,7 +28,8 @@ extension Bridge {
     private func makeHandle(_ list: [String], timeout: Duration) -> Result<OpaquePointer, ZooKeeperError> {
         defer { releaseThreads() }
         guard reserveThreads() else { return .failure(.threadShortage) }
-        let (pointer, number) = withUnsafePointer(to: endpoint.identity?.clientID ?? clientid_t()) { clientID in
+        let (pointer, number) = withUnsafePointer(to: endpoint.identity.map(clientid_t.init) ?? clientid_t()) {
+            clientID in
             inbox.collect {
                 errno = 0
                 let pointer = c.zookeeper_init2(
@@ -47,26 +43,36 @@ extension Bridge {
         return .failure(
             ZooKeeperError(
                 .internalInconsistency, operation: "connect",
-                detail: "the C client could not be set up for \(endpoint.hosts): \(String(cString: strerror(number)))"))
+                detail: "cannot initialize the C client for \(endpoint.hosts): \(String(cString: strerror(number)))"))
     }
 
-    private func joinLoop() throws(ZooKeeperError) -> (number: UInt32, bell: Int32) {
-        // The timer uses the same clock as `Uptime`, by which it is set.
-        let bell =
-            client.isThreaded
-            ? eventfd(0, Int32(EFD_CLOEXEC) | Int32(EFD_NONBLOCK))
-            : timerfd_create(CLOCK_BOOTTIME, Int32(TFD_CLOEXEC) | Int32(TFD_NONBLOCK))
-        let number = bell < 0 ? nil : EventLoop.shared.add(self)
-        let isKnown = number.map {
-            EventLoop.shared.wait(for: bell, of: EventLoop.Source(bridge: $0, connection: 0)) == .added
-        }
-        guard let number, isKnown == true else {
+    private func registerWithEventLoop() throws(ZooKeeperError) -> (number: UInt32, wakeup: WakeupDescriptor) {
+        let wakeup: WakeupDescriptor? = client.isThreaded ? .event() : .timer(blocking: false)
+        let number = wakeup == nil ? nil : EventLoop.shared.add(self)
+        guard let wakeup, let number,
+            EventLoop.shared.register(wakeup.rawValue, as: EventLoop.Source(bridge: number, connection: 0)) == .added
+        else {
             let reason = errno
             if let number { EventLoop.shared.remove(number) }
-            if bell >= 0 { Glibc.close(bell) }
+            wakeup?.close()
             throw reason == EAGAIN ? .threadShortage : .descriptorShortage(reason)
         }
-        inbox.mail.withLock { $0.bell = bell }
-        return (number, bell)
+        inbox.mail.withLock { $0.wakeup = wakeup }
+        return (number, wakeup)
+    }
+}
+
+extension SessionKeeper {
+    /// Creates a transport over the C client that uses this client's chroot and log.
+    func bridge(_ hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError) -> Bridge {
+        try Bridge(Bridge.Endpoint(hosts: hosts, chroot: Chroot(servers.chroot), identity: identity), log: logOutlet)
+    }
+}
+
+extension clientid_t {
+    fileprivate init(_ identity: SessionIdentity) {
+        self.init()
+        client_id = identity.id
+        withUnsafeMutableBytes(of: &passwd) { $0.copyBytes(from: identity.password) }
     }
 }

@@ -3,17 +3,17 @@ import Glibc
 import Locking
 
 extension Bridge {
-    /// Makes the C client send a request, on this thread. The answer arrives through ``Session/complete(_:_:)``.
+    /// Passes a request to the C client on the calling thread. The response arrives through ``Session/complete(_:_:)``.
     ///
-    /// - Returns: the reason why the request was not accepted, or `nil` if it was.
+    /// - Returns: The reason why the request was rejected, or `nil` if it was accepted.
     func submit(_ request: Request, _ id: RequestID) -> Refusal? {
         let (status, socket) = handle.withLock { handle -> (Int32, Int32) in
             guard let pointer = handle.pointer, !handle.isClosing else { return (ZCLOSING.rawValue, -1) }
-            if case .authenticate = request { askFirst(pointer) }
+            if case .authenticate = request { sendBarrierRequest(pointer) }
             let isAdmitted = handle.order.admits(request, id, unanswered: inbox.content.pointee.unanswered)
-            let status = isAdmitted ? inbox.collect { hand(request, to: pointer, id) } : 0
+            let status = isAdmitted ? inbox.collect { enqueue(request, to: pointer, id) } : 0
             guard c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE else {
-                // The connection may have been lost because of this very request; see `admitLoss`.
+                // This request itself may have closed the connection; see `handleSilentDisconnect`.
                 ring(after: .zero, &handle)
                 return (status, -1)
             }
@@ -23,41 +23,41 @@ extension Bridge {
         return status == 0 ? nil : Refusal(submitStatus: status)
     }
 
-    /// Sends the requests that had to wait for the answers to others; see ``SendOrder``. Call this within
+    /// Sends the requests that ``SendOrder`` held back until earlier ones had completed. Call this inside
     /// ``Inbox/collect(_:)``.
     func goOn(_ pointer: OpaquePointer, _ handle: inout Handle) {
-        // Between two attempts to connect, the C client accepts nothing.
+        // The C client rejects all requests between two connection attempts.
         while c.zoo_state(pointer) != Self.failedState,
             let (request, id) = handle.order.next(unanswered: inbox.content.pointee.unanswered)
         {
-            guard hand(request, to: pointer, id) != 0 else { continue }
-            // Either the connection was lost in the meantime, or the session has ended, which is reported anyway.
-            let refusal = Refusal(code: .connectionLost, mayBeExecuted: false)
-            inbox.content.pointee.notices.append(.answered(id, .failure(refusal)))
+            guard enqueue(request, to: pointer, id) != 0 else { continue }
+            // Either the connection was lost in the meantime, or the session has ended, which is reported separately.
+            let error = Refusal(code: .connectionLost, mayBeExecuted: false)
+            inbox.content.pointee.notices.append(.answered(id, .failure(error)))
         }
     }
 
-    /// Makes a request ahead of a credential, if this is not the first connection.
+    /// Sends a request ahead of a credential if the session has reconnected.
     ///
-    /// On a new connection, the C client sets its watches again, with a packet that may take long to send and has no
-    /// answer of its own. The answer to this request shows that the packet was sent.
-    private func askFirst(_ pointer: OpaquePointer) {
+    /// After a reconnect, the C client restores its watches with a packet that can take a long time to send, and whose
+    /// completion it does not report. The response to this request shows that the whole packet was sent.
+    private func sendBarrierRequest(_ pointer: OpaquePointer) {
         guard inbox.content.pointee.isResumed else { return }
         inbox.content.pointee.isResumed = false
-        let nobody = UnsafeRawPointer(bitPattern: UInt(RequestID.nobody.key))
-        let status = inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.stat, nobody) }
+        let context = UnsafeRawPointer(bitPattern: UInt(RequestID.nobody.key))
+        let status = inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.stat, context) }
         if status == 0 { inbox.content.pointee.unanswered += 1 }
     }
 
     func dropWatches(_ watches: [SetWatch]) -> Bool {
-        // The other build's own threads use the same tables, without a lock in 3.8.0.
+        // The multi-threaded build's threads use the same watch tables, and 3.8.0 does not lock them.
         guard !client.isThreaded else { return false }
         return handle.withLock { handle in
             guard let pointer = handle.pointer, !handle.isClosing else { return false }
             inbox.collect {
                 for watch in watches {
                     countRequest(pointer)
-                    // The server is not told. Its event comes to nothing if the znode changes after all.
+                    // This removes the watch only locally. If the znode changes later, the server's event is ignored.
                     _ = c.zoo_aremove_watches(
                         pointer, endpoint.chroot.full(watch.path),
                         watch.list == .children ? ZWATCHTYPE_CHILD : ZWATCHTYPE_DATA, Callbacks.watch,
@@ -68,12 +68,12 @@ extension Bridge {
         }
     }
 
-    /// Skips the numbers that no request may have; see ``RequestNumbers``.
+    /// Counts one request, and skips any reserved request numbers; see ``RequestNumbers``.
     private func countRequest(_ pointer: OpaquePointer) {
         for _ in 0..<RequestNumbers.count() { _ = c.zoo_adelete(pointer, "no path", -1, Callbacks.done, nil) }
     }
 
-    private func hand(_ request: Request, to pointer: OpaquePointer, _ id: RequestID) -> Int32 {
+    private func enqueue(_ request: Request, to pointer: OpaquePointer, _ id: RequestID) -> Int32 {
         countRequest(pointer)
         let status = call(request, on: pointer, id)
         if status == 0 { inbox.content.pointee.unanswered += 1 }
@@ -121,12 +121,12 @@ extension Bridge {
             let status = credential.data.withCBytes { bytes, count in
                 c.zoo_add_auth(pointer, credential.scheme, bytes, count, Callbacks.done, context)
             }
-            // The connection was lost. The C client keeps the credential, and answers when it has another one.
+            // The connection was lost. The C client keeps the credential and completes the request after it reconnects.
             return status == ZMARSHALLINGERROR.rawValue ? ZOK.rawValue : status
         case .commit(let operations):
             let buffer = TransactionBuffer(operations, beneath: chroot, for: c)
             inbox.transactions.withLock { $0[id.key] = buffer }
-            let status = unlessOver(pointer) {
+            let status = unlessSessionEnded(pointer) {
                 c.zoo_amulti(
                     pointer, Int32(operations.count), buffer.operations, buffer.results, Callbacks.committed, context)
             }
@@ -135,9 +135,9 @@ extension Bridge {
         }
     }
 
-    /// Calls `commit` unless the session has ended. If it has, `zoo_amulti` of 3.8.0 would free paths that it never
-    /// allocated, from the second operation on.
-    private func unlessOver(_ pointer: OpaquePointer, _ commit: () -> Int32) -> Int32 {
+    /// Calls `commit` unless the session has ended. In an ended session, `zoo_amulti` (3.8.0) would free paths that it
+    /// never allocated, starting with the second operation.
+    private func unlessSessionEnded(_ pointer: OpaquePointer, _ commit: () -> Int32) -> Int32 {
         guard c.is_unrecoverable(pointer) == 0 else { return ZINVALIDSTATE.rawValue }
         return client.isThreaded ? whileConnected(pointer, commit) : commit()
     }
@@ -164,7 +164,7 @@ extension CreateMode {
         }
     }
 
-    /// The time to live in milliseconds; -1 for modes that have none.
+    /// The time to live in milliseconds, or -1 for modes that have none.
     var timeToLive: Int64 {
         switch self {
         case .persistentWithTTL(let duration), .persistentSequentialWithTTL(let duration): duration.milliseconds
@@ -180,18 +180,18 @@ extension [UInt8] {
 }
 
 extension [ACL] {
-    /// Calls `body` with the list in C's form, which is valid only during the call.
+    /// Calls `body` with the C representation of this ACL, which is valid only during the call.
     func withCVector<R>(_ body: (UnsafePointer<ACL_vector>?) -> R) -> R {
         let vector = self == [.open] ? ACLVector.open : ACLVector(self)
         return withExtendedLifetime(vector) { withUnsafePointer(to: vector.vector, body) }
     }
 }
 
-/// A list of access rights in memory that C can read.
+/// The C representation of an ACL.
 ///
-/// `@unchecked Sendable`: the memory is never changed.
+/// `@unchecked Sendable`: the memory is immutable.
 final class ACLVector: @unchecked Sendable {
-    /// The list that most znodes have.
+    /// The open ACL, which is cached because most znodes use it.
     static let open = ACLVector([.open])
 
     let vector: ACL_vector

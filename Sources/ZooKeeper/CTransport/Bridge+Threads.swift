@@ -2,38 +2,31 @@ internal import CZooKeeper
 import Glibc
 import Locking
 
-/// Special cases for the C client's multi-threaded build, which has two threads for each session: one for input and
-/// output and one for callbacks.
+/// Support for the C client's multi-threaded build, which runs two threads for each session: one for I/O and one for
+/// callbacks.
 extension Bridge {
     // MARK: The C client's threads
 
     private static let threadName = "zk-c-"
 
-    /// The bridge that the calling thread of the C client belongs to; `nil` on any other thread, or when the bridge is
-    /// being closed.
+    /// The transport that owns the calling thread, or `nil` if this is not one of the C client's threads or the
+    /// transport is closing.
     static var ofOwnThread: Bridge? {
-        var name = [CChar](repeating: 0, count: 16)
-        czk_thread_name(&name)
-        let text = String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        guard text.hasPrefix(threadName), let number = UInt32(text.dropFirst(threadName.count)) else { return nil }
+        let name = CurrentThread.name
+        guard name.hasPrefix(threadName), let number = UInt32(name.dropFirst(threadName.count)) else { return nil }
         return EventLoop.shared.bridge(number)
     }
 
-    /// Runs `body`, and names the threads that it starts after a bridge. The kernel gives a new thread the name of the
-    /// thread that starts it.
+    /// Runs `body`, and includes a transport's number in the name of every thread that it starts.
     ///
-    /// This is needed because the C client does not say which handle a log line belongs to.
+    /// The C client does not report which handle a log line belongs to, so the thread's name has to identify it.
     static func naming<Result>(threadsOf number: UInt32, _ body: () -> Result) -> Result {
-        var name = [CChar](repeating: 0, count: 16)
-        czk_thread_name(&name)
-        czk_name_thread(threadName + "\(number)")
-        defer { czk_name_thread(name) }
-        return body()
+        CurrentThread.namingNewThreads(threadName + "\(number)", body)
     }
 
-    /// Starts the two threads that the C client takes over when the handle is created; see ``ReservedThread``.
+    /// Starts the two threads that the C client takes over when it creates the handle; see ``ReservedThread``.
     ///
-    /// - Returns: whether they are available or not needed.
+    /// - Returns: `true` if both threads were started or none are needed.
     func reserveThreads() -> Bool {
         guard client.isRedirected else { return true }
         let threads = (0..<2).compactMap { _ in ReservedThread() }
@@ -41,7 +34,7 @@ extension Bridge {
         return threads.count == 2
     }
 
-    /// Ends the reserved threads that the C client has not taken.
+    /// Stops any reserved threads that the C client did not use.
     func releaseThreads() {
         let threads = inbox.reservedThreads.withLock { threads in
             defer { threads = [] }
@@ -50,14 +43,14 @@ extension Bridge {
         for thread in threads { thread.release() }
     }
 
-    // MARK: News
+    // MARK: Events
 
-    /// Collects the news from the C client's threads.
+    /// Collects the events that the C client's threads have posted.
     ///
-    /// - Returns: the session to notify, or `nil` if there is no news.
+    /// - Returns: The session to notify, or `nil` if there are no events.
     func takeMail() -> Session? {
         handle.withLock { handle in
-            // Without a handle, the inbox belongs to the thread that closes the bridge.
+            // Once the handle has been removed, only the thread that closes the transport may use the inbox.
             guard let pointer = handle.pointer else { return nil }
             inbox.openMail()
             if !inbox.content.pointee.isConnected { watchAttempts(&handle) }
@@ -73,10 +66,10 @@ extension Bridge {
 
     // MARK: Transactions
 
-    /// Hands a transaction over while the session cannot end.
+    /// Calls `commit` if the handle is connected, and prevents the session from ending during the call.
     ///
-    /// The C client learns of the end of a session when it reconnects. Before that, it gives up the previous
-    /// connection, writes that to its log, and waits in ``Inbox/overheard(_:)`` until this returns.
+    /// The C client learns that a session has ended only when it reconnects. Before that, it closes the previous
+    /// connection and logs the failure, which blocks it in ``Inbox/handleLogLine(_:)`` until this method returns.
     func whileConnected(_ pointer: OpaquePointer, _ commit: () -> Int32) -> Int32 {
         inbox.isLosingConnection.withLock { isLosing in
             isLosing || c.zoo_state(pointer) != c.ZOO_CONNECTED_STATE ? ZCONNECTIONLOSS.rawValue : commit()
@@ -85,8 +78,8 @@ extension Bridge {
 
     // MARK: Servers
 
-    /// Drops the connection by giving the C client an address where nobody listens. In this build, the socket belongs
-    /// to the C client's own thread and cannot be shut down here.
+    /// Drops the connection by giving the C client an unreachable address. In this build the socket belongs to the C
+    /// client's I/O thread, so it cannot be shut down directly.
     func leaveHome(_ handle: inout Handle) {
         guard handle.home == nil else { return }
         handle.home = handle.hosts.addresses
@@ -99,22 +92,23 @@ extension Bridge {
         connect(to: home, &handle)
     }
 
-    /// Wakes the C client's thread after a loss that it does not report.
+    /// Wakes the C client's I/O thread after a disconnect that it did not report.
     ///
-    /// When it is given other servers, the C client (3.8.0) may close the connection without reporting it. Its thread
-    /// continues to sleep, and requests that were sent on that connection wait until an answer in the next one does not
-    /// fit. Another request wakes the thread, and gets that answer.
+    /// When it is given different servers, the C client (3.8.0) may close the connection silently. Its thread keeps
+    /// sleeping, and requests sent on that connection stay pending until a mismatched response arrives on the next one.
+    /// An extra request both wakes the thread and causes that response.
     func wakeAfterLoss(_ pointer: OpaquePointer) {
-        // The thread may be awake already, and connecting to the next server. Its news of that has to come after this.
+        // The thread may already be connecting to the next server. Its "connected" event must follow this one.
         let isLost = inbox.post(.linkChanged(.disconnected)) { c.zoo_state(pointer) != c.ZOO_CONNECTED_STATE }
         if isLost { _ = inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.ignored, nil) } }
     }
 }
 
 extension Inbox {
-    /// Receives a line of the C client's log, on the thread that wrote it.
+    /// Detects a lost connection from a line of the C client's log. Runs on the thread that logged the line.
     ///
-    /// Each lost connection is first reported in this form, while the thread holds none of the C client's own locks.
+    /// This line is the first sign of every lost connection, and the thread holds none of the C client's locks when it
+    /// logs it.
     func overheard(_ line: String) {
         guard line.contains(" zk retcode=") else { return }
         let hasFailedBefore = isLosingConnection.withLock { isLosing in
@@ -122,7 +116,8 @@ extension Inbox {
             return isLosing
         }
         latestAttempt.withLock { $0 = hasFailedBefore ? .now + Bridge.pause : .now }
-        // Without a pause, the thread would try the next server at once. It has nothing else to do.
+        // Without a delay, the thread would try the next server immediately. Sleeping is safe, because it has no other
+        // work.
         if hasFailedBefore { usleep(UInt32(Bridge.pause.milliseconds * 1000)) }
     }
 }

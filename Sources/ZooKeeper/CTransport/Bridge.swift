@@ -1,63 +1,65 @@
 internal import CZooKeeper
-import Glibc
 import Locking
 
-/// The transport over the C client, which owns one `zhandle_t`.
+/// The transport that uses ZooKeeper's C client. It owns one `zhandle_t`.
 ///
-/// The C client's single-threaded build does nothing by itself. Requests are sent on the thread that makes them, and
-/// the event loop makes the C client do everything else (``attend(_:_:)``). The multi-threaded build does its own input
-/// and output; `Bridge+Threads.swift` has the differences. With either build, news is kept in an ``Inbox`` and passed
-/// on only by the event loop. So all of it arrives in order, and never while a caller holds a lock.
-final class Bridge: Transport {
+/// The C client's single-threaded build does no work on its own. A request is sent on the thread that submits it, and
+/// the event loop drives everything else through ``processIO(_:_:)``. The multi-threaded build performs its own I/O;
+/// see `CClientTransport+Threads.swift` for the differences. With either build, events are buffered in an ``Inbox`` and
+/// delivered only by the event loop. They therefore arrive in order, and never while a caller holds a mutex.
+final class Bridge: NetworkTransport {
     struct Handle {
         var pointer: OpaquePointer?
-        /// The session that receives the news.
+        /// The session that receives the events.
         var session: Session?
-        /// Whether further requests are refused.
+        /// Whether the transport is closing and rejects further requests.
         var isClosing = false
-        /// The addresses that the C client was given last, and the length of the list that was made from them.
+        /// The addresses last passed to the C client, and the length of the server list built from them.
         var hosts = (addresses: [String](), count: 0)
-        /// The addresses that were found during this connection; see ``addHosts(_:)``.
+        /// Addresses discovered during the current connection and not in use yet; see ``addHosts(_:)``.
         var spareHosts: [String] = []
-        /// The number by which the event loop knows this bridge, and the *bell*, a descriptor that makes the loop call
-        /// it: a `timerfd`, or an `eventfd` for news from the C client's own threads.
-        var loop: (number: UInt32, bell: Int32)?
-        /// The instant at which the timer is due.
+        /// This transport's number in the event loop, and the descriptor that makes the loop call it. The descriptor is
+        /// a timer in the single-threaded build. In the multi-threaded build, the C client's threads signal it.
+        var loop: (number: UInt32, wakeup: WakeupDescriptor)?
+        /// When the wakeup timer will fire.
         var alarm: Uptime?
-        /// The socket of the connection as of the event loop's last call; -1 for none, or since the servers changed.
+        /// The connection's socket as of the event loop's last call, or -1 if there is none or the servers have
+        /// changed.
         var socket: Int32 = -1
-        /// The number of the connection, which distinguishes its socket from earlier ones.
+        /// The connection's sequence number, which distinguishes its socket from earlier ones.
         var connection: UInt32 = 0
         var patience = Patience()
-        /// Whether a timer will look at what the C client's own thread does; see ``watchAttempts(_:)``.
+        /// Whether a timer is scheduled to check on the C client's I/O thread; see ``monitorConnectAttempts(_:)``.
         var isWatched = false
         var order = SendOrder()
-        /// The number of callers of ``sendAway()`` that have not called ``callBack()`` yet.
+        /// The number of ``suspendConnection()`` calls not yet balanced by ``resumeConnection()``.
         var absences = 0
         var isSentAway: Bool { absences > 0 }
-        /// The addresses to return to after that, if the C client was given another one.
+        /// The real addresses, which are saved here while the C client is given ``unreachableHost`` instead.
         var home: [String]?
     }
 
-    /// The C client's handle and its state. Every call that uses the handle is made under this lock, except the one
-    /// that closes it.
+    /// The C client's handle and the associated state. Every C call that uses the handle is made under this lock,
+    /// except for the one that closes it.
     ///
-    /// The lock does not protect what all handles share: a counter, of which only the order within a handle matters,
-    /// and the buffer for log lines. The single-threaded build expects one thread in the whole process, so two lines
-    /// that are written at the same moment may be mixed up.
+    /// The lock does not protect the two things that all handles share. One is a counter, whose order matters only
+    /// within a handle. The other is the buffer for log lines. The single-threaded build assumes that the process has
+    /// only one thread, so lines that are logged concurrently may be garbled.
     let handle = Locked(Handle())
     let inbox: Inbox
     let endpoint: Endpoint
     let client: CClient
     var c: czk_client { client.c }
+    var log: LogOutlet { inbox.log }
+    var connectionFailures: [ConnectionFailure] { inbox.failures.all }
 
-    /// The servers to connect to, and the session to continue.
+    /// The servers to connect to and, optionally, the session to resume.
     struct Endpoint: Sendable {
-        /// Numeric addresses. The C client would block while it resolves host names.
+        /// Numeric addresses only, because the C client blocks while it resolves host names.
         var hosts: [String]
         var chroot = Chroot()
-        /// An existing session to take over; `nil` for a new one.
-        var identity: Identity?
+        /// An existing session to take over, or `nil` to start a new one.
+        var identity: SessionIdentity?
     }
 
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
@@ -69,19 +71,19 @@ final class Bridge: Transport {
         LogRouter.shared.add(log)
     }
 
-    /// The session of this handle; `nil` before the first connection and after the handle is closed.
-    var identity: Identity? {
+    /// The identity of the session, or `nil` before the first connection and after the handle is closed.
+    var identity: SessionIdentity? {
         handle.withLock { handle in
             guard let clientID = handle.pointer.flatMap({ c.zoo_client_id($0)?.pointee }), clientID.client_id != 0
             else { return nil }
-            return Identity(clientID: clientID)
+            return SessionIdentity(id: clientID.client_id, password: withUnsafeBytes(of: clientID.passwd) { Array($0) })
         }
     }
 
-    /// Whether there is certainly no connection. The handshake begins with the state "associating".
+    /// Whether the handle is known to have neither a connection nor a handshake in progress (the "associating" state).
     ///
-    /// The timer thread uses this. It has to end leases in time, so it does not wait for other threads that are inside
-    /// the C client, and gets `false` instead.
+    /// The timer thread reads this property and must end leases on time. If another thread is inside the C client, the
+    /// property therefore returns `false` instead of waiting.
     var hasNoConnection: Bool {
         handle.withLockIfAvailable { handle in
             guard let state = handle.pointer.map({ c.zoo_state($0) }) else { return false }
@@ -89,42 +91,42 @@ final class Bridge: Transport {
         } ?? false
     }
 
-    /// Closes the handle, which takes up to six seconds. Call this once, on a thread of its own.
+    /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
     func close() {
         let socket = handle.withLock { handle in
             handle.isClosing = true
-            return handle.pointer.flatMap { askLast($0) ? handle.socket : nil }
+            return handle.pointer.flatMap { sendFinalRequest($0) ? handle.socket : nil }
         }
         if let socket {
             Outbox.send(socket)
             inbox.lastAnswer.wait(atMost: .seconds(1))
         }
         let (pointer, loop, session) = handle.withLock { handle in
-            // Makes the last packet leave at once.
-            if handle.socket >= 0 { Self.setOption(TCP_CORK, 0, of: handle.socket) }
+            // Uncork the socket, so that the final packet is sent immediately.
+            if handle.socket >= 0 { SocketOptions.setCorked(false, on: handle.socket) }
             defer { (handle.pointer, handle.loop, handle.session) = (nil, nil, nil) }
             return (handle.pointer, handle.loop, handle.session)
         }
         if let loop { EventLoop.shared.remove(loop.number) }
-        // Called outside the lock, since this waits for the server. Only this thread still has the handle.
+        // Close outside the lock, because the call waits for the server. No other thread can reach the handle now.
         if let pointer { inbox.collect { _ = c.zookeeper_close(pointer) } }
-        // The remaining news is dropped, since the session told everybody when it ended. The notices that the event
-        // loop is passing on at this moment belong to the loop.
+        // Discard the remaining events, because the session notified its callers when it ended. Leave the events that
+        // the event loop is currently delivering, which only the loop may access.
         inbox.openMail()
         inbox.content.pointee.notices = []
         inbox.transactions.withLock { $0 = [:] }
-        if let loop { Glibc.close(loop.bell) }
+        loop?.wakeup.close()
         LogRouter.shared.remove(inbox.log)
         withExtendedLifetime(session) {}
     }
 
-    /// Makes a last request, whose answer shows that all others have been answered.
+    /// Sends a final request, whose response shows that all earlier requests have completed.
     ///
-    /// When it closes a session, the C client takes the next answer for the one to its request to close, and drops the
-    /// connection with all other answers unread. The server's side is then reset and may never read that request, so
-    /// the session and its ephemeral znodes stay for a whole session timeout (seen with a few hundred requests under
-    /// way). Answers come in order, so there are no others after this one.
-    private func askLast(_ pointer: OpaquePointer) -> Bool {
+    /// When it closes a session, the C client assumes that the next response belongs to its close request, and drops
+    /// the connection without reading the others. That resets the connection, so the server may never read the close
+    /// request, and the session and its ephemeral znodes remain for a full session timeout. This was observed with a
+    /// few hundred requests in flight. Responses arrive in order, so none is outstanding after this one.
+    private func sendFinalRequest(_ pointer: OpaquePointer) -> Bool {
         c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
             && inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.last, nil) } == ZOK.rawValue
     }

@@ -2,23 +2,24 @@ internal import CZooKeeper
 import Glibc
 import Locking
 
-/// The library of ZooKeeper's C client, which comes in two builds.
+/// The dynamically loaded library of ZooKeeper's C client, which comes in two builds.
 ///
-/// The single-threaded build does its work only when the event loop calls it. The multi-threaded build starts two
-/// threads for each session. Neither is linked, so a program also starts where they are not installed: the library is
-/// opened when the first client connects. The single-threaded build is preferred, since it is faster.
+/// The single-threaded build runs only when the event loop calls it, and is preferred because it is faster. The
+/// multi-threaded build starts two threads for each session. Neither is linked, so an application can start on a
+/// machine that lacks them. The library is loaded when the first client connects.
 ///
-/// Both builds export the same names. The library is opened for this package alone, so the rest of the process may use
-/// another copy.
+/// Both builds export the same symbols. The library is loaded privately for this package, so the rest of the process
+/// can use a different copy.
 ///
-/// `@unchecked Sendable`: the table is written before it is shared, and never freed.
+/// `@unchecked Sendable`: the function table is filled before it is shared, and is never freed.
 package struct CClient: @unchecked Sendable {
     private let table: UnsafePointer<czk_client>
-    /// The name of the file that was opened.
+    /// The file name of the loaded library.
     package let library: String
-    /// Whether the C client's own threads do input and output.
+    /// Whether this is the multi-threaded build, which performs I/O on its own threads.
     package let isThreaded: Bool
-    /// Whether the rest of the process uses the same copy, and with it settings such as the log level.
+    /// Whether other code in the process uses the same copy of the library, and so shares settings such as its log
+    /// level.
     let isShared: Bool
     /// Whether the multi-threaded build calls the replacements in ``SystemCalls``.
     let isRedirected: Bool
@@ -26,10 +27,11 @@ package struct CClient: @unchecked Sendable {
     /// The C client's functions and constants, by their names in C.
     var c: czk_client { table.pointee }
 
-    /// Returns the C client's library, which the first call opens.
+    /// Returns the C client's library, loading it on the first call.
     ///
-    /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if neither build can be opened, or
-    ///   ``ZooKeeperError/Code/tooManySessions`` if no file descriptor is free for that. The next call tries again.
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if neither build can be loaded, or
+    ///   ``ZooKeeperError/Code/tooManySessions`` if no file descriptor is available for loading it. The next call tries
+    ///   again.
     package static func opened() throws(ZooKeeperError) -> CClient {
         let result = library.withLock { library -> Result<CClient, ZooKeeperError> in
             if let library { return .success(library) }
@@ -42,23 +44,22 @@ package struct CClient: @unchecked Sendable {
 
     private static let library = Locked<CClient?>(nil)
 
-    private static let builds = (single: "libzookeeper_st.so.2", multi: "libzookeeper_mt.so.2")
-
     private static func open() -> Result<CClient, ZooKeeperError> {
-        // Whether the program, or a library that it links, uses the C client on its own. Without `RTLD_DEEPBIND`, the
-        // dynamic linker would then make this package's copy call functions of the other one.
-        let isAnotherLinked = dlsym(nil, "zookeeper_init") != nil
-        let binding = isAnotherLinked && hasDefaultAllocator ? RTLD_DEEPBIND : 0
-        var names = [builds.single, builds.multi]
-        // Without that flag, only the program's own copy can be used, and it has to be the multi-threaded build.
-        if isAnotherLinked, !hasDefaultAllocator { names.reverse() }
+        // Check whether the application, or a library that it links, also uses the C client. If so, our copy must
+        // prefer its own symbols, or the dynamic linker would make it call functions in the other copy.
+        let isAnotherLinked = SharedLibrary.processExports("zookeeper_init")
+        let prefersOwnSymbols = isAnotherLinked && SharedLibrary.processUsesDefaultAllocator
+        var names = [SharedLibrary.cClientNames.singleThreaded, SharedLibrary.cClientNames.multiThreaded]
+        // If that is not possible, only the application's copy is usable, and it must be the multi-threaded build.
+        if isAnotherLinked, !prefersOwnSymbols { names.reverse() }
         if let chosen = getenv("ZOOKEEPER_C_CLIENT"), chosen.pointee != 0 { names = [String(cString: chosen)] }
 
         var reasons: [String] = []
         for name in names {
-            switch load(name, binding) {
-            case .success(let client): return .success(client)
-            case .failure(let flaw): reasons.append(flaw.reason)
+            do {
+                return .success(try load(name, prefersOwnSymbols: prefersOwnSymbols))
+            } catch {
+                reasons.append(error.reason)
             }
         }
         if let shortage = ZooKeeperError.currentDescriptorShortage() { return .failure(shortage) }
@@ -66,51 +67,52 @@ package struct CClient: @unchecked Sendable {
             ZooKeeperError(
                 .libraryMissing, operation: "connect",
                 detail: """
-                    ZooKeeper's C client cannot be opened on this machine. Install it: apt install libzookeeper-st2 \
+                    cannot load ZooKeeper's C client. Install it: apt install libzookeeper-st2 \
                     (or libzookeeper-mt2, which starts two threads for each session). \(reasons.joined(separator: "; "))
                     """))
     }
 
-    private struct Flaw: Error { let reason: String }
-
-    private static func load(_ name: String, _ binding: Int32) -> Result<CClient, Flaw> {
-        let isShared = dlopen(name, RTLD_LAZY | RTLD_NOLOAD) != nil
-        guard let library = dlopen(name, RTLD_NOW | RTLD_LOCAL | binding) else {
-            return .failure(Flaw(reason: dlerror().map { String(cString: $0) } ?? name))
-        }
+    private static func load(_ name: String, prefersOwnSymbols: Bool) throws(SharedLibrary.LoadError) -> CClient {
+        let isShared = SharedLibrary.isLoaded(name)
+        let library = try SharedLibrary(name, prefersOwnSymbols: prefersOwnSymbols)
         let table = UnsafeMutablePointer<czk_client>.allocate(capacity: 1)
-        if let missing = czk_bind(library, table) {
+        if let missing = czk_bind(library.handle, table) {
             table.deallocate()
-            return .failure(Flaw(reason: "\(name) has no '\(String(cString: missing))': it must be 3.8 or newer"))
+            throw .init(reason: "\(name) has no '\(String(cString: missing))': it must be 3.8 or newer")
         }
         if !isShared {
-            // Otherwise the C client would shuffle the list of servers (see `Bridge.list`), and seed `random()`.
+            // Stop the C client from shuffling the server list (see `CClientTransport.serverList`) and seeding
+            // `random()`.
             table.pointee.zoo_deterministic_conn_order(1)
             seedUnlessSeeded()
         }
         // Only the multi-threaded build has synchronous functions.
-        let isThreaded = dlsym(library, "zoo_create") != nil
-        return .success(
-            CClient(
-                table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared,
-                isRedirected: isThreaded && SystemCalls.redirect(in: library)))
+        let isThreaded = library.exports("zoo_create")
+        return CClient(
+            table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared,
+            isRedirected: isThreaded && SystemCalls.redirect(in: library))
     }
 
-    /// Seeds `drand48()`, unless the program has seeded or used it.
+    /// Seeds `drand48()`, unless the application has already seeded or used it.
     ///
-    /// By this function, the C client decides whether to move to a new server. Without a seed, the clients of all
-    /// processes would decide the same, and all move at the same time.
+    /// The C client uses that function to decide whether to move to a new server. Without a seed, the clients in all
+    /// processes would make the same decision and move at the same time.
     private static func seedUnlessSeeded() {
         var seed = (0..<3).map { _ in UInt16.random(in: 0 ... .max) }
-        guard let former = seed48(&seed) else { return }
-        var own = Array(UnsafeBufferPointer(start: former, count: seed.count))
-        if own != [0, 0, 0] { _ = seed48(&own) }
+        guard let previous = seed48(&seed) else { return }
+        var previousSeed = Array(UnsafeBufferPointer(start: previous, count: seed.count))
+        if previousSeed != [0, 0, 0] { _ = seed48(&previousSeed) }
     }
+}
 
-    /// Whether `malloc` is that of the C library. If a sanitizer or another allocator has replaced it, a library that
-    /// is opened with `RTLD_DEEPBIND` still finds the C library's `free`, and would pass it memory that is not its own.
-    private static var hasDefaultAllocator: Bool {
-        guard let library = dlopen("libc.so.6", RTLD_LAZY | RTLD_NOLOAD) else { return false }
-        return dlsym(library, "malloc") == dlsym(nil, "malloc")
+extension ZooKeeperError {
+    /// Returns an error if the process cannot open the two file descriptors that every session needs.
+    ///
+    /// The resolver and the dynamic linker misreport this condition as a missing host or library.
+    static func currentDescriptorShortage() -> ZooKeeperError? {
+        var ends: [Int32] = [-1, -1]
+        guard Descriptor.makePipe(&ends, closeOnExec: true) == 0 else { return descriptorShortage(errno) }
+        for end in ends { close(end) }
+        return nil
     }
 }

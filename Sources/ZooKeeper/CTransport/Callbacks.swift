@@ -2,7 +2,7 @@ internal import CZooKeeper
 import Glibc
 import Locking
 
-/// The functions that the C client calls. They copy its data into the inbox of the bridge.
+/// The functions that the C client calls. They copy its data into the transport's ``Inbox``.
 enum Callbacks {
     static let session: watcher_fn = { handle, type, state, _, _ in
         guard let inbox = Inbox.current, type == inbox.client.c.ZOO_SESSION_EVENT else { return }
@@ -15,7 +15,7 @@ enum Callbacks {
             .connected(
                 sessionID: c.zoo_client_id(handle)?.pointee.client_id ?? 0,
                 timeout: .milliseconds(Int64(c.zoo_recv_timeout(handle))),
-                server: HostResolver.peer(of: handle, c))
+                server: peer(of: handle, c))
         case c.ZOO_EXPIRED_SESSION_STATE: .expired
         case c.ZOO_AUTH_FAILED_STATE: .authenticationFailed
         case c.ZOO_READONLY_STATE: .readOnly
@@ -25,8 +25,25 @@ enum Callbacks {
         }
     }
 
-    /// Receives the events of watches. Watches also get the events of the session, which are ignored here since they
-    /// arrive through ``session``, too.
+    /// Returns the server that a handle is connected to. Call this only from a callback, because the C client may
+    /// replace the socket at any other time.
+    private static func peer(of handle: OpaquePointer?, _ c: czk_client) -> String? {
+        var address = sockaddr_storage()
+        var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
+        return withUnsafeMutablePointer(to: &address) { pointer in
+            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer -> String? in
+                guard c.zookeeper_get_connected_host(handle, pointer, &length) != nil,
+                    let host = HostResolver.numeric(pointer, length)
+                else { return nil }
+                // The port has the same offset in IPv4 and IPv6 addresses.
+                let port = UnsafeRawPointer(pointer).loadUnaligned(fromByteOffset: 2, as: UInt16.self).bigEndian
+                return ConnectString.Server(host: host, port: port).description
+            }
+        }
+    }
+
+    /// Receives watch events. The C client also sends session events to every watch. Those are ignored here, because
+    /// ``session`` receives them too.
     static let watch: watcher_fn = { _, type, _, path, context in
         guard let inbox = Inbox.current, type != inbox.client.c.ZOO_SESSION_EVENT else { return }
         let c = inbox.client.c
@@ -53,12 +70,12 @@ enum Callbacks {
         finish(context, status) { _ in .stat(Stat(stat)) }
     }
 
-    /// Receives the answer to the last request before a handle is closed.
+    /// Receives the response to the final request before a handle is closed.
     static let last: stat_completion_t = { _, _, _ in
         Inbox.current?.lastAnswer.open()
     }
 
-    /// Receives an answer that nobody waits for.
+    /// Discards a response that no caller is waiting for.
     static let ignored: stat_completion_t = { _, _, _ in }
 
     static let data: data_completion_t = { status, bytes, count, stat, context in
@@ -92,16 +109,16 @@ enum Callbacks {
 
     /// Receives a line of the C client's log.
     static let log: log_callback_fn = { line in
-        // The C client logs a failed system call before its caller reads `errno`.
+        // Preserve `errno`, because the C client logs a failed system call before it reads the error number.
         let number = errno
         defer { errno = number }
         guard let line, let inbox = Inbox.current else { return }
         let text = String(cString: line)
         inbox.failures.read(text)
         if inbox.client.isThreaded { inbox.overheard(text) }
-        // This attempt was meant to fail.
+        // Do not log deliberate failures to connect to the unreachable address.
         if text.contains(Bridge.nowhere) { return }
-        // The C client has one level for all handles, so it may be more verbose than this logger wants.
+        // The C client has one log level for all handles, which may be more verbose than this logger's.
         guard inbox.log.wants(text) else { return }
         LogRouter.shared.receive(text, for: inbox.log)
     }
@@ -112,7 +129,7 @@ enum Callbacks {
         inbox.receive(.answered(RequestID(key: key(context)), result))
     }
 
-    /// The number that C hands back in the form of a pointer.
+    /// Decodes the integer that was passed to the C client as a context pointer.
     private static func key(_ context: UnsafeRawPointer?) -> UInt64 { UInt64(UInt(bitPattern: context)) }
 }
 
@@ -135,7 +152,7 @@ extension Stat {
 }
 
 extension [UInt8] {
-    /// The C client gives -1 as the length of data that was never set.
+    /// Copies a znode's data. The C client reports a length of -1 for data that was never set.
     fileprivate init(_ bytes: UnsafePointer<CChar>?, _ count: Int32) {
         guard let bytes, count > 0 else {
             self = []

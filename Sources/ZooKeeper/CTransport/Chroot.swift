@@ -1,8 +1,8 @@
-/// The root of a client. It is added to paths here and not by the C client, which does not know about it.
+/// A client's chroot. This package adds the prefix to paths itself, and does not pass it to the C client.
 ///
-/// When the C client adds the prefix, it copies paths, and its `zoo_amulti` (3.8.0) frees them twice if the session
-/// ends while a transaction is being handed over. This was seen as an abort of a process that had been suspended and
-/// was extending its lease when it resumed.
+/// When the C client adds the prefix, it copies the paths, and `zoo_amulti` (3.8.0) frees them twice if the session
+/// ends while a transaction is being submitted. This crashed a process that had been paused and was renewing its lease
+/// when it resumed.
 struct Chroot: Hashable, Sendable {
     private let prefix: String
 
@@ -10,13 +10,13 @@ struct Chroot: Hashable, Sendable {
         prefix = path == .root ? "" : path.string
     }
 
-    /// The path as the servers know it.
+    /// Returns the server-side path, which includes the chroot.
     func full(_ path: NodePath) -> String {
         if prefix.isEmpty { return path.string }
         return path == .root ? prefix : prefix + path.string
     }
 
-    /// The path as the client knows it. The servers name no paths outside the root to the client.
+    /// Returns a server-side path relative to the chroot. Servers never send the client a path outside its chroot.
     func relative(_ full: String) -> NodePath {
         guard !prefix.isEmpty, full.utf8.starts(with: prefix.utf8) else { return NodePath(unchecked: full) }
         let rest = full.utf8.dropFirst(prefix.utf8.count)

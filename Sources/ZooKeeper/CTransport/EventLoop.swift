@@ -1,31 +1,29 @@
-internal import CZooKeeper
-import Glibc
 import Locking
 
-/// The thread that serves all sessions of the process. It waits until one of their sockets or bells is ready, and calls
-/// ``Bridge/attend(_:_:)``.
+/// The thread that serves every session in the process. It waits until a socket or a wakeup descriptor is ready, and
+/// then calls ``CClientTransport/processIO(_:_:)``.
 ///
-/// With the C client's single-threaded build, this thread does their input and output. The multi-threaded build has two
-/// threads for each session, and an answer wakes both, one after the other, before it reaches this thread. That takes
-/// more time than everything else that a client computes for a contended lock.
+/// With the C client's single-threaded build, this thread performs all I/O. The multi-threaded build has two threads
+/// for each session, and a response wakes both in turn before it reaches this thread. Those wakeups take longer than
+/// all of the client's other computation for a contended lock.
 final class EventLoop: Sendable {
     static let shared = EventLoop()
 
-    /// The reasons for calling a bridge.
+    /// The reasons why the loop calls a transport.
     struct Readiness: OptionSet {
         let rawValue: Int32
 
         static let write = Readiness(rawValue: 1 << 0)
         static let read = Readiness(rawValue: 1 << 1)
-        /// The bridge's own bell.
+        /// The transport's wakeup descriptor is ready.
         static let bell = Readiness(rawValue: 1 << 2)
     }
 
-    /// The source of an event of the kernel. The event may come late, when the descriptor has been closed and its
-    /// number belongs to another one.
+    /// Identifies where a readiness event came from. The descriptor number cannot do that, because an event may arrive
+    /// after the descriptor was closed and its number reused.
     struct Source {
         var bridge: UInt32
-        /// The number of the bridge's socket; 0 for its bell.
+        /// The sequence number of the transport's connection, or 0 for its wakeup descriptor.
         var connection: UInt32
 
         init(bridge: UInt32, connection: UInt32) { (self.bridge, self.connection) = (bridge, connection) }
@@ -34,90 +32,75 @@ final class EventLoop: Sendable {
     }
 
     private struct State {
-        /// The descriptor of the `epoll` instance.
-        var descriptor: Int32?
+        var poller: Poller?
         var isRunning = false
-        var bridges: [UInt32: Bridge] = [:]
+        var transports: [UInt32: Bridge] = [:]
         var last: UInt32 = 0
     }
 
     private let state = Locked(State())
 
-    /// - Returns: the number for further calls, or `nil` if the system has no descriptor or thread left.
-    func add(_ bridge: Bridge) -> UInt32? {
+    /// Adds a transport to the loop, and starts the loop's thread if necessary.
+    ///
+    /// - Returns: The transport's number, or `nil` if the process cannot create a file descriptor or a thread.
+    func add(_ transport: Bridge) -> UInt32? {
         state.withLock { state in
-            if state.descriptor == nil {
-                let descriptor = epoll_create1(Int32(EPOLL_CLOEXEC))
-                if descriptor >= 0 { state.descriptor = descriptor }
-            }
-            guard let list = state.descriptor else { return nil }
-            if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-io") { [self] in run(list) } }
+            if state.poller == nil { state.poller = Poller() }
+            guard let poller = state.poller else { return nil }
+            if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-io") { [self] in run(poller) } }
             guard state.isRunning else { return nil }
-            repeat { state.last &+= 1 } while state.bridges[state.last] != nil
-            state.bridges[state.last] = bridge
+            repeat { state.last &+= 1 } while state.transports[state.last] != nil
+            state.transports[state.last] = transport
             return state.last
         }
     }
 
-    func bridge(_ number: UInt32) -> Bridge? { state.withLock { $0.bridges[number] } }
+    func bridge(_ number: UInt32) -> Bridge? { state.withLock { $0.transports[number] } }
 
     func remove(_ number: UInt32) {
-        let bridge = state.withLock { $0.bridges.removeValue(forKey: number) }
-        _ = bridge
+        let removed = state.withLock { $0.transports.removeValue(forKey: number) }
+        _ = removed
     }
 
-    enum Waiting {
-        case added
-        /// The loop waits for the descriptor already. Nothing has changed.
-        case known
-        /// The system has no room for the descriptor, and `errno` says why.
-        case refused
-    }
-
-    /// Makes the loop wait for another socket or bell, until that is closed.
+    /// Monitors a socket or a wakeup descriptor until it is closed.
     ///
-    /// Each change of readiness is reported once, so the bridge has to read until there is nothing left.
-    func wait(for descriptor: Int32, of source: Source) -> Waiting {
-        guard let list = state.withLock(\.descriptor) else { return .refused }
-        var event = epoll_event()
-        event.events = EPOLLIN.rawValue | EPOLLOUT.rawValue | EPOLLRDHUP.rawValue | EPOLLET.rawValue
-        event.data.u64 = source.data
-        if epoll_ctl(list, EPOLL_CTL_ADD, descriptor, &event) == 0 { return .added }
-        return errno == EEXIST ? .known : .refused
+    /// Each change in readiness is reported only once, so the transport must read until no data is left.
+    func register(_ descriptor: Int32, as source: Source) -> Poller.Registration {
+        state.withLock(\.poller)?.register(descriptor, token: source.data) ?? .failed
     }
 
-    private func run(_ list: Int32) {
-        Outbox.open { wait(list) }
+    private func run(_ poller: Poller) {
+        Outbox.open { processEvents(from: poller) }
     }
 
-    private func wait(_ list: Int32) {
-        var events = [epoll_event](repeating: epoll_event(), count: 64)
-        /// The sources that have more to read than one turn allows.
+    private func processEvents(from poller: Poller) {
+        var events = Poller.EventBuffer(capacity: 64)
+        // The sources that still had data to read when they reached their limit for one iteration.
         var unfinished: [Source] = []
         while true {
-            let count = epoll_wait(list, &events, Int32(events.count), unfinished.isEmpty ? -1 : 0)
+            let count = poller.poll(into: &events, blocking: unfinished.isEmpty)
             let others = unfinished
             unfinished = []
-            for event in events.prefix(Int(max(0, count))) {
-                let source = Source(event.data.u64)
-                if !attend(to: source, readiness(event, source)) { unfinished.append(source) }
+            for index in 0..<count {
+                let event = events[index]
+                let source = Source(event.token)
+                if !dispatch(to: source, readiness(event, source)) { unfinished.append(source) }
             }
             for source in others where !unfinished.contains(where: { $0.bridge == source.bridge }) {
-                if !attend(to: source, .read) { unfinished.append(source) }
+                if !dispatch(to: source, .read) { unfinished.append(source) }
             }
             Outbox.sendAll()
         }
     }
 
-    private func readiness(_ event: epoll_event, _ source: Source) -> Readiness {
+    private func readiness(_ event: Poller.Event, _ source: Source) -> Readiness {
         if source.connection == 0 { return .bell }
-        var readiness: Readiness = event.events & EPOLLOUT.rawValue == 0 ? [] : .write
-        // If something went wrong with the socket, a read will tell.
-        if event.events & ~EPOLLOUT.rawValue != 0 { readiness.insert(.read) }
+        var readiness: Readiness = event.isWritable ? .write : []
+        if event.isReadable { readiness.insert(.read) }
         return readiness
     }
 
-    private func attend(to source: Source, _ readiness: Readiness) -> Bool {
+    private func dispatch(to source: Source, _ readiness: Readiness) -> Bool {
         bridge(source.bridge)?.attend(readiness, source) ?? true
     }
 }

@@ -1,17 +1,15 @@
-internal import CZooKeeper
-import Glibc
 import Locking
 
-/// The news from the C client, copied at once and passed on by the event loop when no lock is held.
+/// Buffers the C client's events until the event loop can deliver them without holding a lock.
 ///
-/// The callbacks find the inbox by their thread. Those of the single-threaded build run on the thread that calls the C
-/// client, and only during the call. Those of the multi-threaded build run on its own threads, so there the news goes
-/// through ``mail``. The contexts that the C client passes to the callbacks are plain numbers, so a context that comes
-/// late or twice does no harm. The context of a watch also comes with every event of the session, so no one could tell
-/// when to free it.
+/// Callbacks find their inbox through the thread that they run on. In the single-threaded build, that is the thread
+/// that is currently calling the C client. In the multi-threaded build it is one of the C client's own threads, so
+/// events first pass through ``mailbox``. Callback contexts are plain integers instead of pointers, so a late or
+/// duplicate callback is harmless. A pointer could never be freed safely, because the C client also passes a watch's
+/// context with every session event.
 ///
-/// `@unchecked Sendable`: ``content`` is only accessed under the lock of ``Bridge/handle`` or, once the bridge is
-/// closed, by the only thread that is left.
+/// `@unchecked Sendable`: ``content`` is accessed only under the lock of ``CClientTransport/handle`` or, once the
+/// transport is closed, by the one remaining thread.
 final class Inbox: @unchecked Sendable {
     enum Notice: Sendable {
         case answered(RequestID, Result<Reply, Refusal>)
@@ -23,44 +21,44 @@ final class Inbox: @unchecked Sendable {
 
     struct Content {
         var notices: [Notice] = []
-        /// The notices that the event loop is passing on. Only the loop uses them.
+        /// The events that the event loop is currently delivering. Only the loop accesses them.
         var told: [Notice] = []
-        /// Whether the session was last told that it is connected.
+        /// Whether the last connection event for the session was "connected".
         var isConnected = false
         /// The server of the latest connection.
         var server: String?
-        /// The number of requests for which the C client has yet to call back.
+        /// The number of requests that the C client has not completed yet.
         var unanswered = 0
         /// The number of connections so far.
         var connections: UInt32 = 0
-        /// Whether this is not the first connection, and it is not known yet whether all packets from its beginning
-        /// were sent.
+        /// Whether the session has reconnected, and the packets that start the new connection may not all have been
+        /// sent yet.
         var isResumed = false
     }
 
-    // Allocated separately: if these were fields of this object, each access would be checked at run time, a dozen
-    // times for each packet.
+    // Allocated separately, because stored properties would incur a run-time exclusivity check on each access, about a
+    // dozen for each packet.
     let content = UnsafeMutablePointer<Content>.allocate(capacity: 1)
 
     let client: CClient
     let chroot: Chroot
     let log: LogOutlet
     let failures = ConnectionFailures()
-    /// The memory that the C client writes the results of transactions to, by the key of the request.
+    /// The buffers into which the C client writes transaction results, by request key.
     let transactions = Locked<[UInt64: TransactionBuffer]>([:])
-    /// Opened by the answer to the very last request.
+    /// Opens when the response to the transport's final request arrives.
     let lastAnswer = Latch()
 
-    /// News from the C client's own threads, and the `eventfd` that tells the event loop about it.
-    let mail = Locked<(notices: [Notice], bell: Int32)>(([], -1))
-    /// Whether one of the C client's own threads is giving up the connection. It waits for this lock first; see
-    /// ``Bridge/whileConnected(_:_:)``.
+    /// Events from the C client's own threads, and the descriptor that notifies the event loop of them.
+    let mail = Locked<(events: [Notice], wakeup: WakeupDescriptor?)>(([], nil))
+    /// Whether one of the C client's threads is closing the connection. The thread must take this lock first; see
+    /// ``CClientTransport/whileConnected(_:_:)``.
     let isLosingConnection = Locked(false)
-    /// The instant at which the C client's own thread began its latest attempt to connect after a failure.
+    /// When the C client's I/O thread started its most recent connection attempt after a failure.
     let latestAttempt = Locked(Uptime.now)
-    /// The socket of the multi-threaded build, which cannot close it while this lock is held; see ``SystemCalls``.
+    /// The multi-threaded build's socket. The C client cannot close it while this lock is held; see ``SystemCalls``.
     let threadedSocket = Locked<Int32?>(nil)
-    /// The threads for the multi-threaded build, while the handle is being created.
+    /// The threads reserved for the multi-threaded build while the handle is being created.
     let reservedThreads = Locked<[ReservedThread]>([])
 
     init(client: CClient, chroot: Chroot, log: LogOutlet) {
@@ -73,44 +71,44 @@ final class Inbox: @unchecked Sendable {
         content.deallocate()
     }
 
-    /// Keeps the news until the event loop passes it on.
-    func receive(_ notice: Notice) {
+    /// Buffers an event until the event loop delivers it.
+    func receive(_ event: Notice) {
         guard client.isThreaded else {
-            note(notice)
-            return content.pointee.notices.append(notice)
+            updateState(event)
+            return content.pointee.notices.append(event)
         }
-        post(notice)
+        post(event)
     }
 
-    /// Puts the news into the mail for the event loop.
+    /// Adds an event to the mailbox and wakes the event loop.
     ///
-    /// - Parameter condition: checked while no other news can be mailed. If it is false, nothing is mailed.
-    /// - Returns: whether the news was mailed.
+    /// - Parameter condition: Evaluated while no other event can be posted. If it is false, the event is dropped.
+    /// - Returns: Whether the event was posted.
     @discardableResult
-    func post(_ notice: Notice, if condition: () -> Bool = { true }) -> Bool {
-        let (isPosted, bell) = mail.withLock { mail -> (Bool, Int32?) in
+    func post(_ event: Notice, if condition: () -> Bool = { true }) -> Bool {
+        let (isPosted, wakeup) = mail.withLock { mailbox -> (Bool, WakeupDescriptor?) in
             guard condition() else { return (false, nil) }
-            mail.notices.append(notice)
-            return (true, mail.notices.count == 1 ? mail.bell : nil)
+            mailbox.events.append(event)
+            return (true, mailbox.events.count == 1 ? mailbox.wakeup : nil)
         }
-        if let bell { eventfd_write(bell, 1) }
+        wakeup?.signal()
         return isPosted
     }
 
-    /// Moves the mail to the other news.
+    /// Moves the events from the mailbox into ``content``.
     func openMail() {
-        let letters = mail.withLock { mail in
-            defer { mail.notices = [] }
-            return mail.notices
+        let posted = mail.withLock { mailbox in
+            defer { mailbox.events = [] }
+            return mailbox.events
         }
-        for notice in letters {
-            note(notice)
-            content.pointee.notices.append(notice)
+        for event in posted {
+            updateState(event)
+            content.pointee.notices.append(event)
         }
     }
 
-    private func note(_ notice: Notice) {
-        switch notice {
+    private func updateState(_ event: Notice) {
+        switch event {
         case .answered: content.pointee.unanswered -= 1
         case .linkChanged(.connected(_, _, let server)):
             content.pointee.isConnected = true
@@ -128,17 +126,17 @@ final class Inbox: @unchecked Sendable {
 
     private static let slot = ThreadSlot()
 
-    /// The inbox for news from this thread, which is calling the C client or belongs to it.
+    /// The inbox for the current thread, which is either calling the C client or owned by it.
     static var current: Inbox? {
-        // Not retained: `collect` keeps the inbox for as long as the thread can get here, and `Bridge.close()` keeps it
-        // until the C client's own threads have ended.
+        // The pointer is unretained. `collect` keeps the inbox alive during a call, and `CClientTransport.close()`
+        // keeps it alive until the C client's threads have exited.
         if let pointer = slot.pointer { return Unmanaged<Inbox>.fromOpaque(pointer).takeUnretainedValue() }
         guard let inbox = Bridge.ofOwnThread?.inbox else { return nil }
         slot.pointer = Unmanaged.passUnretained(inbox).toOpaque()
         return inbox
     }
 
-    /// Calls the C client. Whatever it reports on this thread during the call arrives here.
+    /// Runs a call into the C client, and routes every callback on this thread to this inbox until it returns.
     func collect<Result>(_ call: () -> Result) -> Result {
         Self.slot.pointer = Unmanaged.passUnretained(self).toOpaque()
         defer {

@@ -1,12 +1,13 @@
 internal import CZooKeeper
 
 extension Refusal {
-    /// Translates the status with which the C client completes a request.
+    /// Converts the status with which the C client completed a request.
     ///
-    /// Only a request that the server itself has rejected is known not to be executed. Whatever ends a connection fails
-    /// everything that is pending on it, with a status that depends on how the connection ended.
+    /// A request is known not to have been executed only if the server itself rejected it. A closed connection fails
+    /// all of its pending requests, with a status that depends on how it was closed.
     init(status: Int32) {
-        // The C header has no names for these. The event that reports the end of an unknown session is on its way.
+        // The C header has no names for these codes. After `unknownSession`, the C client also reports that the session
+        // has ended.
         let (unknownSession, requestTimeout, quotaExceeded): (Int32, Int32, Int32) = (-12, -122, -125)
         let (code, mayBeExecuted): (ZooKeeperError.Code, Bool) =
             switch status {
@@ -29,7 +30,7 @@ extension Refusal {
             case ZINVALIDSTATE.rawValue: (.sessionExpired, true)
             case ZCLOSING.rawValue: (.closed, true)
             case requestTimeout: (.requestTimedOut, true)
-            // No server sends these. The C client uses them when it closes a connection.
+            // Servers never send these codes. The C client uses them when it closes a connection.
             case ZCONNECTIONLOSS.rawValue, ZOPERATIONTIMEOUT.rawValue, ZSYSTEMERROR.rawValue,
                 ZRUNTIMEINCONSISTENCY.rawValue:
                 (.connectionLost, true)
@@ -41,7 +42,7 @@ extension Refusal {
         self.init(code: code, mayBeExecuted: mayBeExecuted)
     }
 
-    /// Translates the status with which the C client declines to send a request.
+    /// Converts the status with which the C client rejected a request without sending it.
     init(submitStatus status: Int32) {
         // Here this status means that the request could not be queued on the connection.
         let code = status == ZMARSHALLINGERROR.rawValue ? .connectionLost : Refusal(status: status).code

@@ -1,25 +1,25 @@
 import Glibc
 import Locking
 
-/// The numbers that the C client gives to requests, in one sequence for the whole process.
+/// Tracks the request numbers (xids) that the C client assigns from a single sequence for the whole process.
 ///
-/// They have 32 bits, begin with the time at the first request, and wrap around after some 2,500 million. The last
-/// eight before zero have other meanings (pings, watches, credentials), and an answer to a request with one of those is
-/// lost (3.8.0). So these numbers are used up by requests that the C client refuses. After -1, the C client begins with
-/// the time again.
+/// The numbers have 32 bits, start at the time of the first request, and wrap around after about 2.5 billion requests.
+/// The last eight before zero are reserved for purposes such as pings, watches and credentials, and the C client
+/// (3.8.0) loses the response to an ordinary request that uses one. They are therefore consumed by invalid requests,
+/// which the C client rejects without sending. After -1, the C client restarts from the current time.
 struct RequestNumbers {
-    /// The next number, or a smaller one: requests that are not counted have numbers, too.
+    /// A lower bound for the next number, because requests that are not counted here also consume numbers.
     private(set) var next: Int32
 
-    /// An upper limit for the number of requests that are not counted here, such as those that close a session.
+    /// An upper bound for the number of requests that are not counted here, such as those that close a session.
     static let margin: Int32 = 100_000
 
     init(next: Int32) { self.next = next }
 
     /// Counts one request.
     ///
-    /// - Parameter now: The time in seconds.
-    /// - Returns: how many numbers to use up ahead of it.
+    /// - Parameter now: The current time in seconds.
+    /// - Returns: How many numbers to consume before sending the request.
     mutating func count(at now: @autoclosure () -> Int32) -> Int32 {
         guard next >= -Self.margin, next < 0 else {
             next &+= 1

@@ -1,37 +1,37 @@
-/// The order in which the C client gets requests, so that a credential is always sent alone.
+/// Orders requests so that a credential is never in flight together with another request.
 ///
-/// The C client (3.8.0) puts the packet of a credential ahead of everything that it has not sent yet. If only a part of
-/// a large request was sent, the server reads the credential as the rest of that request. So a credential waits until
-/// all requests are answered, and later requests wait until the credential is answered.
+/// The C client (3.8.0) queues a credential ahead of all unsent data. If a large request has been sent only in part,
+/// the server would read the credential as the remainder of that request. A credential therefore waits until all
+/// earlier requests have completed, and later requests wait until the credential has.
 struct SendOrder {
-    /// The requests that wait, in order. Thousands may wait for a credential, and a slice loses its first element without
-    /// moving the others.
+    /// The queued requests, in order. This is a slice because thousands may be waiting for a credential, and a slice
+    /// can drop its first element without moving the others.
     private(set) var held: ArraySlice<(request: Request, id: RequestID)> = []
-    private var isCredentialUnderway = false
+    private var isCredentialInFlight = false
 
-    /// Returns whether the request may be handed over. If not, it is kept for ``next(unanswered:)``.
+    /// Returns whether the request can be sent now. If not, queues it for ``next(pendingCount:)``.
     ///
-    /// - Parameter unanswered: how many requests the C client has.
+    /// - Parameter pendingCount: The number of requests that the C client has not completed yet.
     mutating func admits(_ request: Request, _ id: RequestID, unanswered: Int) -> Bool {
-        if held.isEmpty, mayGo(request, unanswered) { return true }
+        if held.isEmpty, canSend(request, unanswered) { return true }
         held.append((request, id))
         return false
     }
 
-    /// Returns the next request whose turn has come.
+    /// Removes and returns the first queued request if it can be sent now.
     mutating func next(unanswered: Int) -> (request: Request, id: RequestID)? {
-        guard let first = held.first, mayGo(first.request, unanswered) else { return nil }
+        guard let first = held.first, canSend(first.request, unanswered) else { return nil }
         held = held.dropFirst()
-        // An empty slice would keep the memory of all.
+        // An empty slice would still retain the whole buffer.
         if held.isEmpty { held = [] }
         return first
     }
 
-    private mutating func mayGo(_ request: Request, _ unanswered: Int) -> Bool {
-        if unanswered == 0 { isCredentialUnderway = false }
-        guard request.isCredential else { return !isCredentialUnderway }
-        guard unanswered == 0 else { return false }
-        isCredentialUnderway = true
+    private mutating func canSend(_ request: Request, _ pendingCount: Int) -> Bool {
+        if pendingCount == 0 { isCredentialInFlight = false }
+        guard request.isCredential else { return !isCredentialInFlight }
+        guard pendingCount == 0 else { return false }
+        isCredentialInFlight = true
         return true
     }
 }

@@ -1,25 +1,25 @@
 internal import CZooKeeper
 
-/// The memory of one transaction: what C reads when the transaction is submitted, and what C writes when the answer
-/// arrives.
+/// The memory for one transaction. The C client reads the operations from it on submission, and writes the results to
+/// it when the response arrives.
 ///
-/// `@unchecked Sendable`: one thread fills it and submits the transaction, and another one reads it after the C client
-/// has received the answer. Nobody else uses it.
+/// `@unchecked Sendable`: one thread fills the buffer and submits the transaction, and another reads it after the C
+/// client has received the response. No other thread accesses it.
 final class TransactionBuffer: @unchecked Sendable {
     let operations: UnsafeMutablePointer<zoo_op_t>
     let results: UnsafeMutablePointer<zoo_op_result_t>
     private let stats: UnsafeMutablePointer<CZooKeeper.Stat>
     private let kinds: [Transaction.Operation]
     private let chroot: Chroot
-    /// All paths and data, one after the other.
+    /// Contiguous storage for all paths and data.
     private let bytes: UnsafeMutablePointer<CChar>
     private var used = 0
     private var vectors: [(ACLVector, UnsafeMutablePointer<ACL_vector>)] = []
-    /// The buffers for the paths of the znodes that are created, by the index of the operation.
+    /// The buffers that receive the paths of created znodes, by operation index.
     private var created: [Int: UnsafeMutablePointer<CChar>] = [:]
 
-    /// The room for the number that the server appends, which has up to eleven characters.
-    private static let longestNumber = 16
+    /// The space reserved for the sequence number that the server appends, which has up to eleven characters.
+    private static let sequenceSuffixCapacity = 16
 
     init(_ kinds: [Transaction.Operation], beneath chroot: Chroot, for c: czk_client) {
         self.kinds = kinds
@@ -40,7 +40,7 @@ final class TransactionBuffer: @unchecked Sendable {
     private static func size(of kind: Transaction.Operation, at path: String) -> Int {
         let length = path.utf8.count + 1
         return switch kind {
-        case .create(_, let data, _, _): length + data.count + length + longestNumber
+        case .create(_, let data, _, _): length + data.count + length + sequenceSuffixCapacity
         case .set(_, let data, _): length + data.count
         case .delete, .check: length
         }
@@ -51,7 +51,7 @@ final class TransactionBuffer: @unchecked Sendable {
         let path = full.withBytes { copy($0, padding: 1) }
         switch kind {
         case .create(_, let data, let mode, let acl):
-            let capacity = full.utf8.count + 1 + Self.longestNumber
+            let capacity = full.utf8.count + 1 + Self.sequenceSuffixCapacity
             let buffer = copy([], padding: capacity)
             created[index] = buffer
             let vector = ACLVector(acl)
@@ -73,7 +73,7 @@ final class TransactionBuffer: @unchecked Sendable {
         data.withUnsafeBufferPointer { copy($0, padding: padding) }
     }
 
-    /// - Parameter padding: how many zeros to add after the data.
+    /// Appends `data` to the buffer, followed by `padding` zero bytes, and returns its address.
     private func copy(_ data: UnsafeBufferPointer<UInt8>, padding: Int) -> UnsafeMutablePointer<CChar> {
         let start = bytes + used
         data.withMemoryRebound(to: CChar.self) {
@@ -84,18 +84,18 @@ final class TransactionBuffer: @unchecked Sendable {
         return start
     }
 
-    /// Returns the result of the transaction, once the C client has written the results of the operations.
+    /// Returns the result of the transaction. Call this after the C client has written the results of the operations.
     func result(_ status: Int32) -> Result<Reply, Refusal> {
         guard status == 0 else {
-            var refusal = Refusal(status: status)
-            // If the server refused the transaction, operations before the one that failed have the status 0, and those
-            // after it "runtime inconsistency".
+            var error = Refusal(status: status)
+            // If the server rejected the transaction, the operations before the failed one have status 0, and those
+            // after it have "runtime inconsistency".
             let failed = kinds.indices.first { results[$0].err == status }
-            if !refusal.mayBeExecuted { refusal.failedOperation = failed }
+            if !error.mayBeExecuted { error.failedOperation = failed }
             if status == ZSESSIONEXPIRED.rawValue, let failed, case .create(_, _, let mode, _) = kinds[failed] {
-                refusal.mayBeLocalSession = mode.isEphemeral
+                error.mayBeLocalSession = mode.isEphemeral
             }
-            return .failure(refusal)
+            return .failure(error)
         }
         return .success(
             .committed(

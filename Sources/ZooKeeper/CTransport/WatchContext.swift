@@ -1,21 +1,21 @@
-/// The number that the C client returns with each event of a watch.
+/// The integer context that the C client passes back with each watch event.
 ///
-/// At each event of the session, the C client (3.8.0) collects the numbers of all watches, and compares each with all
-/// that it has collected so far: 60,000 different ones took it five seconds. So only a few watches have a number of
-/// their own, by which they are found at once. The others share one number for each list that the C client has, and are
-/// found by their path.
+/// On every session event, the C client (3.8.0) collects the contexts of all watches and compares each with all those
+/// collected so far. With 60,000 distinct contexts, that took five seconds. Only a few watches therefore get a unique
+/// context, which allows a direct lookup. The others share one context for each of the C client's watch lists, and are
+/// looked up by path.
 enum WatchContext {
     /// The watch with this key.
     case key(UInt64)
     case path(WatchTable.List)
 
-    private static let ownNumbers = 256
-    /// The first number after all possible keys.
+    private static let uniqueContextLimit = 256
+    /// The first value above all possible keys.
     private static let first: UInt64 = 1 << SlotArray<Void>.keyBits
     private static let lists: [WatchTable.List] = [.data, .exists, .children]
 
     init(_ watch: WatchID, in list: WatchTable.List) {
-        self = watch.slot < Self.ownNumbers ? .key(watch.key) : .path(list)
+        self = watch.slot < Self.uniqueContextLimit ? .key(watch.key) : .path(list)
     }
 
     init(number: UInt64) {

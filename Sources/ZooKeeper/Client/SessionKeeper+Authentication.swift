@@ -2,9 +2,10 @@ import Locking
 
 /// Handles servers that reject every session because of their settings, such as required authentication.
 extension SessionKeeper {
-    /// Makes new sessions present `credential` while the servers require authentication, until ``withdraw(_:)``.
+    /// Makes new sessions present `credential` while the servers require authentication, until ``withdraw(_:)`` is
+    /// called.
     ///
-    /// Such servers reject a session at its first request, which is too early for a call of `authenticate`.
+    /// Such servers reject a session on its first request, before a call of `authenticate` could take effect.
     func offer(_ credential: Credential) {
         core.withLock { $0.offered.append(credential) }
     }
@@ -15,7 +16,7 @@ extension SessionKeeper {
         }
     }
 
-    /// Ends `session` if its connections keep breaking because the servers have begun to require authentication.
+    /// Ends `session` if its connections keep failing because the servers have started to require authentication.
     ///
     /// After a reconnect, the first request restores the watches, and the C client discards the response to it. A
     /// second session, which has no watches, receives the error.
@@ -23,7 +24,7 @@ extension SessionKeeper {
         DetachedThread.start("zk-scout") { [self] in
             guard
                 let probe = try? Session(
-                    over: .bridge(bridge(hosts)), timeout: configuration.sessionTimeout,
+                    over: makeNetworkTransport(to: hosts), timeout: configuration.sessionTimeout,
                     credentials: core.withLock { $0.credentials }, logger: logger,
                     observer: { [weak session] probe, event in
                         switch event {
@@ -49,7 +50,8 @@ extension SessionKeeper.Core {
         rejection?.code.requiresAuthentication == true ? credentials + offered : credentials
     }
 
-    /// The error for callers that would wait for a session, if waiting is useless until a setting changes.
+    /// The error to report to callers instead of letting them wait for a session, if no session can succeed until a
+    /// setting changes.
     var lastingRejection: ZooKeeperError? {
         guard let rejection else { return nil }
         // Another address may belong to a real server.

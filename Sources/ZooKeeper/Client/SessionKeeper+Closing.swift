@@ -1,8 +1,8 @@
 import Locking
 
-/// The first connection and the end of a client.
+/// Handles a client's first connection and its shutdown.
 extension SessionKeeper {
-    /// Waits until a server has answered the first request, for at most the `connectTimeout` of the configuration.
+    /// Waits until a server has responded to the first request, for at most the configured `connectTimeout`.
     func firstConnection() async throws(ZooKeeperError) {
         let timer = TimerThread.shared.schedule(at: .now + configuration.connectTimeout) { [weak self] in
             guard let self else { return }
@@ -25,16 +25,16 @@ extension SessionKeeper {
 
     func close() {
         guard broadcast.publish(.closed) else { return }
-        let parentsOfRoot = core.withLock(\.makingParentsOfRoot)
-        parentsOfRoot?.cancel()
-        let (session, waiting, underway, ending) = core.withLock { core in
+        let parentCreation = core.withLock(\.makingParentsOfRoot)
+        parentCreation?.cancel()
+        let (session, waiting, inProgress, ending) = core.withLock { core in
             let session = core.session
             let waiting = core.waiting
             core.waiting = []
             core.session = nil
             core.answered = nil
-            let underway = [core.opening, core.farewell].compactMap { $0 }
-            return (session, waiting, underway, core.ending + (session.map { [$0] } ?? []))
+            let inProgress = [core.opening, core.farewell].compactMap { $0 }
+            return (session, waiting, inProgress, core.ending + (session.map { [$0] } ?? []))
         }
         let error = ZooKeeperError(.closed, operation: "connect")
         failFirst(error)
@@ -42,23 +42,25 @@ extension SessionKeeper {
         session?.end(.closed)
         let finished = finished
         Task {
-            // A session that is still being opened is ended as soon as it exists.
-            for opening in underway { await opening.value()?.closed.value() }
+            // A session that is still being opened is closed as soon as it has been created.
+            for opening in inProgress { await opening.value()?.closed.value() }
             for session in ending {
                 session.end(.closed)
                 await session.closed.value()
             }
-            _ = await parentsOfRoot?.value
+            _ = await parentCreation?.value
             finished.resolve(())
         }
     }
 }
 
 extension ZooKeeperError {
-    /// Returns the text for a connection that timed out, with what to check.
+    /// Returns the message for a connection timeout, including the likely causes to check.
     package static func noAnswer(from servers: String, within time: String) -> String {
-        "no server of \(servers) answered within \(time): check that one is running there and part of a quorum (a "
-            + "read-only member rejects this client), that it does not expect TLS, and that its limit of connections is "
-            + "not reached"
+        """
+        no server at \(servers) responded within \(time): check that a server is running there and is part of a \
+        quorum (a read-only member rejects this client), that it does not require TLS, and that it has not reached \
+        its connection limit
+        """
     }
 }

@@ -1,22 +1,22 @@
 import Locking
 import Logging
 
-/// Handles the end of a session: the client continues with a new one.
+/// Replaces a session that has ended with a new one.
 extension SessionKeeper {
     func ended(_ session: Session, _ code: ZooKeeperError.Code) {
         guard code != .closed else { return }
-        let hadAnswered = core.withLock { core -> Bool? in
+        let wasEstablished = core.withLock { core -> Bool? in
             guard broadcast.state != .closed else { return nil }
             if core.session === session {
                 core.session = nil
             }
-            let hadAnswered = core.answered === session
-            if hadAnswered { core.answered = nil }
+            let wasEstablished = core.answered === session
+            if wasEstablished { core.answered = nil }
             core.ending.removeAll { $0.closed.current != nil }
             core.ending.append(session)
-            return hadAnswered
+            return wasEstablished
         }
-        guard let hadAnswered else { return }
+        guard let wasEstablished else { return }
         switch code {
         case .sessionExpired:
             logger.report(
@@ -24,33 +24,37 @@ extension SessionKeeper {
                 metadata: ["zookeeper.session": .string(session.id.hexadecimal)])
             broadcast.publish(.expired)
             broadcast.publish(.connecting)
-            if core.withLock({ $0.lostConnections >= Self.patience }) { return retry(after: pauseAfterRefusal()) }
+            if core.withLock({ $0.lostConnections >= Self.lostConnectionLimit }) {
+                return retry(after: nextRetryDelay())
+            }
             DetachedThread.start("zk-open") { self.open(retryAfter: .milliseconds(100)) }
         case .authenticationFailed:
             core.withLock { $0.accepted = [] }
-            // A session that was never proven has no znodes, since its credentials are sent before everything else.
-            if hadAnswered { endAtServers(session) }
+            // A session that never received a response has no znodes, because its credentials are sent before any other
+            // request.
+            if wasEstablished { closeOnServers(session) }
             broadcast.publish(.authenticationFailed)
-            // A credential that only a call of `authenticate` has presented does not affect the next session.
-            let isNew = !hadAnswered && (code.requiresAuthentication || core.withLock { $0.offered.isEmpty })
-            refused(ZooKeeperError(code, operation: "connect", detail: code.advice), isNew: isNew)
+            // A credential that was presented only by a call of `authenticate` does not affect the next session.
+            let isNew = !wasEstablished && (code.requiresAuthentication || core.withLock { $0.offered.isEmpty })
+            handleRejection(ZooKeeperError(code, operation: "connect", detail: code.advice), isNew: isNew)
         case .invalidTimeout:
             broadcast.publish(.connecting)
             let detail =
                 "the servers raised the session timeout from \(configuration.sessionTimeout) to \(session.timeout), "
                 + "which exceeds the limit of an hour; \(ZooKeeperError.Code.sessionTimeoutRemedy)"
-            refused(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !hadAnswered)
+            handleRejection(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !wasEstablished)
         default:
             broadcast.publish(.connecting)
-            let detail = "what answers at \(servers) does not speak ZooKeeper's protocol; is it the right port?"
-            refused(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !hadAnswered)
+            let detail = "the service at \(servers) does not speak ZooKeeper's protocol; check the port"
+            handleRejection(ZooKeeperError(code, operation: "connect", detail: detail), isNew: !wasEstablished)
         }
     }
 
-    /// Reports why there is no usable session, and tries again at growing intervals.
+    /// Reports why there is no usable session, and retries with exponential backoff.
     ///
-    /// - Parameter isNew: whether the session was rejected from its start, so that the next one probably will be, too.
-    private func refused(_ error: ZooKeeperError, isNew: Bool) {
+    /// - Parameter isNew: Whether the session was rejected from the start, in which case the next one probably will be
+    ///   too.
+    private func handleRejection(_ error: ZooKeeperError, isNew: Bool) {
         logger.report(.warning, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
         let waiting = core.withLock { core -> [Waiter] in
             if isNew { core.rejection = error }
@@ -60,31 +64,31 @@ extension SessionKeeper {
         }
         for (_, handler) in waiting { handler(.failure(error)) }
         failFirst(error)
-        retry(after: pauseAfterRefusal())
+        retry(after: nextRetryDelay())
     }
 
-    /// Ends a session at the servers after they refused a credential.
+    /// Closes a session on the servers after they have rejected a credential.
     ///
-    /// The servers keep such a session, but accept no more requests from this handle. So a second handle takes the
-    /// session over and is closed. Otherwise the session's ephemeral znodes would stay for the rest of its timeout.
-    private func endAtServers(_ session: Session) {
-        guard let bridge = session.carrier.bridge, let identity = bridge.identity else { return }
-        // No names are looked up, since closing the client would wait for that. The server that has answered is first.
-        let (known, server) = (bridge.hosts, session.server.map(Bridge.address))
+    /// The servers keep such a session alive, but accept no more requests from its handle. A second handle therefore
+    /// takes the session over and closes it. Otherwise its ephemeral znodes would remain until the session timed out.
+    private func closeOnServers(_ session: Session) {
+        guard let transport = session.carrier.network, let identity = transport.identity else { return }
+        // Reuse the known addresses, because a DNS lookup would delay closing the client. Try the last server first.
+        let (known, server) = (transport.hosts, session.server.map(HostResolver.address(of:)))
         let hosts = known.filter { $0 == server } + known.filter { $0 != server }
-        let farewell = Promise<Session?>()
-        core.withLock { $0.farewell = farewell }
+        let pendingTakeover = Promise<Session?>()
+        core.withLock { $0.farewell = pendingTakeover }
         DetachedThread.start("zk-farewell") { [self] in
-            let twin = try? self.session(takingOver: identity, at: hosts) { twin, event in
-                if case .connected = event { twin.end(.closed) }
+            let takeover = try? self.session(takingOver: identity, at: hosts) { takeover, event in
+                if case .connected = event { takeover.end(.closed) }
             }
-            farewell.resolve(twin)
-            // The task that closes the client waits for the second handle.
-            TimerThread.shared.schedule(at: .now + .seconds(4)) { [weak twin] in twin?.end(.requestTimedOut) }
+            pendingTakeover.resolve(takeover)
+            // Limit the second handle's lifetime, because closing the client waits for it.
+            TimerThread.shared.schedule(at: .now + .seconds(4)) { [weak takeover] in takeover?.end(.requestTimedOut) }
         }
     }
 
-    private func pauseAfterRefusal() -> Duration {
+    private func nextRetryDelay() -> Duration {
         core.withLock { core in
             core.lostConnections = 0
             core.refusals += 1
@@ -92,22 +96,23 @@ extension SessionKeeper {
         }
     }
 
-    private static let patience = 10
+    private static let lostConnectionLimit = 10
 
-    /// Handles the loss of a connection. After ten connections in a row without an answer, pauses between the next
-    /// ones: if a peer accepts a session and hangs up, the C client reconnects at once, hundreds of times a second.
+    /// Handles a lost connection, and delays reconnecting once ten consecutive connections have ended without a
+    /// response.
     ///
-    /// The session is kept. Its requests may have been executed all the same, and if the servers have the session, its
-    /// ephemeral znodes would otherwise stay for a whole session timeout.
+    /// If a peer accepts a session and then closes the connection, the C client reconnects immediately, hundreds of
+    /// times a second. The session is kept, because its requests may still have been executed. If the servers do have
+    /// the session, abandoning it would leave its ephemeral znodes in place for a full session timeout.
     func lostConnection(_ session: Session) {
         let count = core.withLock { core in
             core.lostConnections = session.wasAnswered ? 0 : core.lostConnections + 1
             return core.lostConnections
         }
-        guard count >= Self.patience, let bridge = session.carrier.bridge else { return }
-        if count.isMultiple(of: Self.patience) { checkAuthentication(of: session, at: bridge.hosts) }
-        bridge.sendAway()
-        TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { bridge.callBack() }
+        guard count >= Self.lostConnectionLimit, let transport = session.carrier.network else { return }
+        if count.isMultiple(of: Self.lostConnectionLimit) { checkAuthentication(of: session, at: transport.hosts) }
+        transport.sendAway()
+        TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { transport.callBack() }
     }
 }
 

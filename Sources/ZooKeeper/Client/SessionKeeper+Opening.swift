@@ -3,8 +3,8 @@ import Logging
 
 /// Opens the client's sessions.
 extension SessionKeeper {
-    /// Opens a session. If that fails, tries again at growing intervals. Blocks the calling thread, so it needs one of
-    /// its own.
+    /// Opens a session, and retries with exponential backoff if that fails. This method blocks, so call it on a
+    /// dedicated thread.
     func open(retryAfter pause: Duration) {
         guard broadcast.state != .closed else { return }
         beginOutage()
@@ -13,16 +13,16 @@ extension SessionKeeper {
         do throws(ZooKeeperError) {
             core.withLock { $0.isResolving = makeTransport == nil }
             defer { core.withLock { $0.isResolving = false } }
-            let carrier = try carrier(servers, resolution)
+            let transport = try carrier(servers, resolution)
             let isWanted = core.withLock { core in
                 core.isResolving = false
                 guard broadcast.state != .closed else { return false }
                 core.opening = opening
                 return true
             }
-            guard isWanted else { return carrier.close() }
+            guard isWanted else { return transport.close() }
             let session = try Session(
-                over: carrier, chroot: servers.chroot, timeout: configuration.sessionTimeout,
+                over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
                 credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
                 logger: logger, metrics: metrics,
                 makeParentsOfRoot: { [weak self] in
@@ -45,19 +45,37 @@ extension SessionKeeper {
 
     /// Returns the transport for a new session, as soon as one of the servers has an address.
     ///
-    /// Addresses from earlier lookups are not used. They may belong to another ensemble by now, which would accept a
-    /// new session.
+    /// Addresses from earlier lookups are not reused, because they may now belong to another ensemble, which would
+    /// accept a new session.
     func carrier(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError) -> Carrier {
         if let makeTransport { return .other(makeTransport()) }
+        #if PORTABLE
+        // Fail before resolving any names, so that a DNS error cannot hide the real cause.
+        throw .noCClient
+        #else
         resolution.run { broadcast.state != .closed && self.servers == servers }
         let addresses = updates.withLock { self.servers == servers ? resolution.addresses : $0.applied.addresses }
         guard !addresses.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
-        return .bridge(try bridge(addresses))
+        return try makeNetworkTransport(to: addresses)
+        #endif
     }
 
-    /// Reports why a session could not be opened, and tries again after `pause`.
+    /// Creates a transport to real servers.
     ///
-    /// - Parameter mayPass: whether `connect` keeps waiting, up to its timeout.
+    /// - Parameters:
+    ///   - hosts: The numeric addresses of the servers.
+    ///   - identity: An existing session to take over, or `nil` to start a new one.
+    func makeNetworkTransport(to hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError) -> Carrier {
+        #if PORTABLE
+        throw .noCClient
+        #else
+        .bridge(try bridge(hosts, identity: identity))
+        #endif
+    }
+
+    /// Reports why a session could not be opened, and retries after `pause`.
+    ///
+    /// - Parameter isTransient: Whether `connect` should keep waiting, up to its timeout, instead of failing now.
     func cannotOpen(_ error: ZooKeeperError, mayPass: Bool = false, retryAfter pause: Duration) {
         logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
         core.withLock { $0.obstacle = error }

@@ -5,26 +5,26 @@ import Logging
 extension SessionKeeper {
     struct Outage {
         let start = Uptime.now
-        /// The failures that have been logged, each of which is logged once.
-        var logged: Set<ConnectionFailures.Failure> = []
-        /// The same for names whose lookup is slow.
+        /// The failures that were already logged, so that each is logged only once.
+        var logged: Set<ConnectionFailure> = []
+        /// The host names that were already logged as slow to resolve.
         var loggedHosts: Set<String> = []
     }
 
-    /// Notes that the client has no connection. A short outage is routine, so warnings begin only after a quarter of the
-    /// session timeout, or after a second if the client has never been connected.
+    /// Records that the client has no connection. Short outages are routine, so warnings start only after a quarter of
+    /// the session timeout, or after one second if the client has never connected.
     func beginOutage() {
         guard makeTransport == nil else { return }
         let outage = Outage()
-        let hasWorked = core.withLock { core -> Bool? in
+        let hasConnected = core.withLock { core -> Bool? in
             guard core.outage == nil else { return nil }
             core.outage = outage
             return core.hasWorked
         }
-        guard let hasWorked else { return }
-        if hasWorked { logRoutine("lost the connection; reconnecting") }
+        guard let hasConnected else { return }
+        if hasConnected { logRoutine("lost the connection; reconnecting") }
         let timeout = currentSession?.timeout ?? configuration.sessionTimeout
-        reportOutage(since: outage.start, after: hasWorked ? timeout / 4 : .seconds(1))
+        reportOutage(since: outage.start, after: hasConnected ? timeout / 4 : .seconds(1))
     }
 
     func endOutage(_ session: Session) {
@@ -66,20 +66,20 @@ extension SessionKeeper {
         }
     }
 
-    private var connectionFailures: [ConnectionFailures.Failure] {
-        currentSession?.carrier.bridge?.inbox.failures.all ?? []
+    private var connectionFailures: [ConnectionFailure] {
+        currentSession?.carrier.network?.connectionFailures ?? []
     }
 
-    /// The error if the current session cannot connect because the process has no descriptor for a socket.
+    /// The error to report if the current session cannot connect because the process has no free file descriptor.
     var descriptorShortage: ZooKeeperError? {
         connectionFailures.first(where: \.isDescriptorShortage).map { .descriptorShortage($0.number) }
     }
 
-    /// Returns the description of a timeout, followed by its causes as far as they are known.
+    /// Returns the description of a timeout, followed by any known causes.
     func explaining(_ timeout: String) -> String {
         let errors = core.withLock { [$0.obstacle, $0.rejection] }.compactMap { $0 }
         var causes = errors.map { "\($0.code): \($0.detail)" }
-        causes += currentSession?.carrier.bridge?.inbox.failures.causes ?? []
+        causes += connectionFailures.map(\.description)
         if core.withLock({ $0.outage != nil && $0.obstacle?.code != .hostNotFound }) {
             causes += lookups.problems(of: servers.servers)
         }

@@ -1,61 +1,62 @@
 import Locking
 import Logging
 
-/// The provider of a client's sessions: it opens the first, replaces one that has ended, and reports the client's
+/// Manages a client's sessions. It opens the first session, replaces any session that ends, and publishes the client's
 /// state.
 final class SessionKeeper: Sendable {
-    typealias Waiter = (place: UInt64, handler: @Sendable (Result<Session, ZooKeeperError>) -> Void)
+    typealias Waiter = (id: UInt64, handler: @Sendable (Result<Session, ZooKeeperError>) -> Void)
 
     struct Core {
         var servers: ConnectString
         var session: Session?
-        /// The credentials that each new session presents before anything else.
+        /// The credentials that each new session presents before any other request.
         var credentials: [Credential]
-        /// Those that the servers have accepted one by one.
+        /// The credentials that the servers have accepted individually.
         var accepted: [Credential] = []
-        /// The requests that wait for a session, in order.
+        /// The requests that are waiting for a session, in order.
         var waiting: [Waiter] = []
         var places: UInt64 = 0
-        /// The session in which a server has answered the first request.
+        /// The session whose first request has received a response.
         var answered: Session?
         /// Set while a session is being opened. Resolves to the session, or to `nil` if that fails.
         var opening: Promise<Session?>?
-        /// Like `opening`, for a second handle that ends a session at the servers.
+        /// Like `opening`, but for a second handle that takes over a session to close it on the servers.
         var farewell: Promise<Session?>?
         /// The credentials that calls of `authenticate` are trying to present; see ``offer(_:)``.
         var offered: [Credential] = []
-        /// The reason why the latest session could not be opened; `nil` once one has been.
+        /// Why the most recent session could not be opened, or `nil` once a session has been opened.
         var obstacle: ZooKeeperError?
-        /// The reason why the latest session was rejected before a server responded in it; `nil` after a response.
+        /// Why the most recent session was rejected before any request succeeded, or `nil` once a server has responded.
         var rejection: ZooKeeperError?
         /// Whether the next session is waiting for its first address.
         var isResolving = false
-        /// Whether a timer will retry the names that have no address.
+        /// Whether a timer is scheduled to retry the unresolved host names.
         var retriesNames = false
         /// Set while the client has no usable connection.
         var outage: Outage?
-        /// Whether a server has shown the root of the client in any session.
+        /// Whether any session has confirmed that the chroot exists.
         var hasWorked = false
-        /// Set while what is above the root is created anew.
+        /// Set while the parent znodes of the chroot are being recreated.
         var makingParentsOfRoot: Task<RequestFailure?, Never>?
-        /// A session that looks for servers while the client's own session has none.
+        /// A second session that checks whether the servers are available while the client's own session is
+        /// disconnected.
         var scout: Session?
-        /// The number of connections in a row that were lost without an answer.
+        /// The number of consecutive connections that were lost without a response.
         var lostConnections = 0
-        /// The number of sessions in a row that ended before a server answered in one.
+        /// The number of consecutive sessions that ended without a response.
         var refusals = 0
-        /// Sessions that have ended but whose threads may still run.
+        /// Sessions that have ended but whose threads may still be running.
         var ending: [Session] = []
         var shutdownStage: ShutdownStage?
     }
 
     let configuration: ZooKeeperClient.Configuration
-    /// Makes the transport of each session; `nil` for the C client.
+    /// Creates the transport for each session. If `nil`, sessions use the C client.
     let makeTransport: (@Sendable () -> any Transport)?
     let lookups: HostLookups
     let core: Locked<Core>
-    /// Held while sessions are given addresses, so that older ones never follow newer ones. It is taken before `core`,
-    /// which the timer thread needs and which therefore must not wait for the C client.
+    /// Held while addresses are passed to sessions, so that older addresses never overwrite newer ones. Acquire it
+    /// before `core`. The timer thread needs `core`, so that lock must not be held while waiting for the C client.
     let updates = Locked(Updates())
     let metrics = ClientMetrics()
     let broadcast: StateBroadcast
@@ -84,26 +85,26 @@ final class SessionKeeper: Sendable {
     }
 
     var logger: Logger { configuration.logger }
-    /// The members of the ensemble that the client connects to, and the root of the client.
+    /// The client's current servers and chroot.
     var servers: ConnectString { core.withLock { $0.servers } }
 
     // MARK: Sessions
 
-    /// The session that requests are sent in, or `nil` if there is none at the moment.
+    /// The session that requests are sent on, or `nil` if there is currently none.
     var currentSession: Session? { core.withLock { $0.session } }
 
-    /// Returns the current session. Between two sessions, waits for the next one until `deadline`.
+    /// Returns the current session. If there is none, waits until `deadline` for the next one.
     func session(_ operation: String, until deadline: ContinuousClock.Instant) async throws(ZooKeeperError) -> Session {
         if let session = currentSession { return session }
         let next = Promise<Result<Session, ZooKeeperError>>()
-        let place = whenSession { next.resolve($0) }
+        let id = whenSession { next.resolve($0) }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
             let detail = explaining("no session opened in time")
             next.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: operation, detail: detail)))
         }
         defer {
             TimerThread.shared.cancel(timer)
-            if let place { stopWaiting(place) }
+            if let id { stopWaiting(id) }
         }
         guard let result = await next.valueUnlessCancelled() else {
             throw ZooKeeperError(.cancelled, operation: operation)
@@ -117,13 +118,13 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    /// Calls `handler` with the current session, or with the next one as soon as it is open. While the servers reject
-    /// new sessions because of a setting, calls it with that error.
+    /// Calls `handler` with the current session, or with the next one as soon as it is open. If the servers are
+    /// rejecting new sessions because of a setting, calls it with that error instead.
     ///
-    /// - Returns: the place in the line of waiting requests, or `nil` if `handler` has been called.
+    /// - Returns: An ID for ``stopWaiting(_:)``, or `nil` if `handler` has already been called.
     @discardableResult
     func whenSession(_ handler: @escaping @Sendable (Result<Session, ZooKeeperError>) -> Void) -> UInt64? {
-        let (now, place) = core.withLock { core -> (Result<Session, ZooKeeperError>?, UInt64?) in
+        let (now, id) = core.withLock { core -> (Result<Session, ZooKeeperError>?, UInt64?) in
             if let session = core.session { return (.success(session), nil) }
             if broadcast.state == .closed { return (.failure(ZooKeeperError(.closed, operation: "connect")), nil) }
             if let error = core.lastingRejection { return (.failure(error), nil) }
@@ -132,21 +133,22 @@ final class SessionKeeper: Sendable {
             return (nil, core.places)
         }
         if let now { handler(now) }
-        return place
+        return id
     }
 
-    /// Drops the handler that waits at this place, if it still does.
-    func stopWaiting(_ place: UInt64) {
-        // Released outside the lock, since the handler may be the last owner of something.
+    /// Removes the handler with this ID if it is still waiting.
+    func stopWaiting(_ id: UInt64) {
+        // Release the handler outside the lock, because it may be the last owner of an object with a deinit.
         let waiter = core.withLock { core in
-            core.waiting.firstIndex { $0.place == place }.map { core.waiting.remove(at: $0) }
+            core.waiting.firstIndex { $0.id == id }.map { core.waiting.remove(at: $0) }
         }
         _ = waiter
     }
 
-    /// Adds a credential that was accepted in `session` for all later sessions.
+    /// Records a credential that `session` accepted, so that all later sessions present it.
     ///
-    /// Fails if the session has ended. The next one may be open already, so the credential has yet to be sent there.
+    /// Fails if the session has ended, because the next session may already be open and the credential must still be
+    /// sent on it.
     func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
         core.withLock { core in
             if case .ended(let code) = session.link { return .failure(RequestFailure(code, wasNeverSent: true)) }
@@ -156,8 +158,8 @@ final class SessionKeeper: Sendable {
         }
     }
 
-    /// Makes `session` the current one, and passes it to the requests that wait. It may have reported events already,
-    /// or may even have ended.
+    /// Makes `session` the current session and passes it to the waiting requests. It may already have reported events,
+    /// or even have ended.
     func adopt(_ session: Session) {
         let waiting = core.withLock { core -> [Waiter]? in
             guard broadcast.state != .closed else { return nil }
@@ -186,10 +188,10 @@ final class SessionKeeper: Sendable {
                         "zookeeper.timeout.agreed": "\(session.timeout)",
                     ])
             }
-            let hasAnswered = core.withLock { $0.answered === session }
-            hasAnswered ? advance(to: .connected, session) : probe(session, epoch: epoch)
+            let isEstablished = core.withLock { $0.answered === session }
+            isEstablished ? advance(to: .connected, session) : probe(session, epoch: epoch)
         case .suspended:
-            session.carrier.bridge?.useSpareHosts()
+            session.carrier.network?.useSpareHosts()
             advance(to: .suspended, session)
             beginOutage()
             lostConnection(session)
@@ -202,11 +204,11 @@ final class SessionKeeper: Sendable {
 
     /// Publishes a state if it belongs to the client's current session.
     func advance(to state: SessionState, _ session: Session) {
-        let counts = core.withLock { core in
+        let isCurrent = core.withLock { core in
             // A session may report events before it is adopted.
             core.session === session || core.session == nil
         }
-        guard counts else { return }
+        guard isCurrent else { return }
         if state == .connected { endOutage(session) }
         broadcast.publish(state)
     }

@@ -1,17 +1,17 @@
 import Locking
 
-/// Finds the cause of failures whose code alone would mislead.
+/// Determines the real cause of failures whose error code alone would be misleading.
 extension Session {
     /// Completes a request that has failed.
     @inline(never) func rejected(
-        _ refusal: Refusal, _ details: RequestTable.Details, _ completion: RequestTable.Completion?
+        _ error: Refusal, _ details: RequestTable.Details, _ completion: RequestTable.Completion?
     ) {
         // The server closes the connection next. The C client would reconnect and be rejected indefinitely.
-        if refusal.code.requiresAuthentication, link == .connected { end(refusal.code) }
-        if refusal.code.isBusy { carrier.bridge?.inbox.log.serverIsBusy(refusal.code) }
+        if error.code.requiresAuthentication, link == .connected { end(error.code) }
+        if error.code.isBusy { carrier.network?.log.serverIsBusy(error.code) }
         guard let completion else { return }
-        let failure = details.failure(refusal)
-        guard refusal.mayBeLocalSession else { return completion(.failure(failure)) }
+        let failure = details.failure(error)
+        guard error.mayBeLocalSession else { return completion(.failure(failure)) }
         // Outside a transaction, a follower reports the real reason. It checks the session before the path, and the
         // parent of this path does not exist, so nothing is created.
         let path = NodePath(unchecked: "/missing-\(UInt64.random(in: 0 ... .max))/probe")
@@ -25,8 +25,9 @@ extension Session {
 
     /// Ends a session whose negotiated timeout is too long to use.
     ///
-    /// The peer is either a misconfigured server or another service whose bytes the C client took for a handshake. Only
-    /// a server responds to a request. The link stays closed meanwhile, so no other request is sent.
+    /// The peer is either a misconfigured server or another service whose bytes the C client mistook for a handshake.
+    /// This method sends a request to distinguish the two, because only a real server responds to it. The session is
+    /// not marked as connected in the meantime, so no other request is sent.
     func rejectTimeout(_ timeout: Duration) {
         let (request, deadline) = (Request.exists(.root, watch: nil), Uptime.now + .seconds(5))
         let handler: @Sendable (RequestResult) -> Void = { [weak self] result in
@@ -43,12 +44,12 @@ extension Session {
                 RequestTable.Entry(
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: true)))
         }
-        if let refusal = carrier.submit(request, id) { complete(id, .failure(refusal)) }
+        if let error = carrier.submit(request, id) { complete(id, .failure(error)) }
     }
 
-    /// The detail for a request that has timed out; empty if no cause is known.
+    /// The error detail for a request that has timed out, or an empty string if no cause is known.
     var timeoutDetail: String {
-        let causes = carrier.bridge?.inbox.failures.causes ?? []
+        let causes = carrier.network?.connectionFailures.map(\.description) ?? []
         return causes.isEmpty ? "" : "the client has no connection (\(causes.joined(separator: "; ")))"
     }
 }

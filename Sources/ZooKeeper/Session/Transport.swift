@@ -1,29 +1,29 @@
-/// The connection between a session and an ensemble: it carries requests, and returns answers and events.
+/// The connection between a session and an ensemble. It sends requests and delivers responses and events.
 ///
-/// The C client is one transport (``Bridge``), an ensemble in memory is another. A transport reports answers, watches
-/// and changes of the connection to the session one at a time, in the order in which the ensemble gave them:
-/// ``Session/complete(_:_:)``, ``Session/fired(_:_:)``, ``Session/linkChanged(_:)``.
+/// ``CClientTransport`` connects to real servers, and the test kit provides an in-memory transport. A transport reports
+/// responses, watch events and connection changes one at a time, in the order in which the ensemble sent them, by
+/// calling ``Session/complete(_:_:)``, ``Session/fired(_:_:)`` and ``Session/linkChanged(_:)``.
 package protocol Transport: AnyObject, Sendable {
-    /// Starts to connect. Events may arrive before this returns.
+    /// Starts connecting. Events may arrive before this method returns.
     ///
-    /// - Parameter timeout: the session timeout to ask for.
+    /// - Parameter timeout: The session timeout to request.
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError)
 
-    /// Whether there is certainly neither a connection nor a handshake with a server; `false` when in doubt.
+    /// Whether the transport is known to have neither a connection nor a handshake in progress. If in doubt, `false`.
     var hasNoConnection: Bool { get }
 
-    /// Hands a request over.
+    /// Submits a request.
     ///
-    /// - Returns: the reason why the request was not accepted, or `nil` if it was accepted and an answer will follow.
+    /// - Returns: The reason why the request was rejected, or `nil` if it was accepted and a response will follow.
     func submit(_ request: Request, _ id: RequestID) -> Refusal?
 
-    /// Stops keeping watches that are set, for which no request is under way. Their events are not reported any more.
+    /// Removes registered watches that have no request in flight. Their events are no longer reported.
     ///
-    /// - Returns: whether the transport can do that. If not, it keeps them all.
+    /// - Returns: Whether the transport supports removing watches. If not, it keeps all of them.
     func dropWatches(_ watches: [SetWatch]) -> Bool
 
-    /// Ends the session at the servers if there is a connection, and stops everything that runs for it. Called once;
-    /// may block.
+    /// Closes the session on the servers if the transport is connected, and stops all work for it. This method is
+    /// called once, and may block.
     func close()
 }
 
@@ -31,22 +31,22 @@ extension Transport {
     package func dropWatches(_ watches: [SetWatch]) -> Bool { false }
 }
 
-/// A watch that was set, as a transport knows it.
+/// The information that a transport needs to remove a registered watch.
 package struct SetWatch: Sendable {
     var id: WatchID
     var path: NodePath
     var list: WatchTable.List
 }
 
-/// The reason why a request did not succeed.
+/// The reason why a request failed.
 package struct Refusal: Error, Hashable, Sendable {
     package var code: ZooKeeperError.Code
-    /// Whether a server may have executed the request. False if the server refused it, or if it was never sent.
+    /// Whether a server may have executed the request. This is `false` if the server rejected it or it was never sent.
     package var mayBeExecuted: Bool
     /// The index of the operation that made a transaction fail.
     package var failedOperation: Int?
-    /// Whether a transaction failed with `sessionExpired` at an operation that creates an ephemeral znode. Through a
-    /// follower, that is also the response to a live local session.
+    /// Whether a transaction failed with `sessionExpired` on an operation that creates an ephemeral znode. A follower
+    /// also returns that error for a local session that is still alive.
     var mayBeLocalSession = false
     package var detail: String
 
@@ -60,48 +60,46 @@ package struct Refusal: Error, Hashable, Sendable {
     }
 }
 
-/// The transport of a session. The bridge is called directly and not through an existential, since performance depends
-/// on it.
+/// The transport of a session.
+///
+/// The C client has its own case so that requests, which are on the hot path, avoid a call through an existential.
 enum Carrier: Sendable {
-    case bridge(Bridge)
     case other(any Transport)
+    #if !PORTABLE
+    case bridge(Bridge)
+
+    /// The transport over the C client, or `nil` for any other transport.
+    var bridge: Bridge? { base as? Bridge }
+    #endif
+
+    /// The transport if it connects to real servers, or `nil` for an in-memory one.
+    var network: (any NetworkTransport)? { base as? any NetworkTransport }
+
+    private var base: any Transport {
+        switch self {
+        case .other(let transport): transport
+        #if !PORTABLE
+        case .bridge(let transport): transport
+        #endif
+        }
+    }
 
     func submit(_ request: Request, _ id: RequestID) -> Refusal? {
         switch self {
-        case .bridge(let bridge): bridge.submit(request, id)
         case .other(let transport): transport.submit(request, id)
+        #if !PORTABLE
+        case .bridge(let transport): transport.submit(request, id)
+        #endif
         }
     }
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
-        switch self {
-        case .bridge(let bridge): try bridge.open(timeout: timeout, for: session)
-        case .other(let transport): try transport.open(timeout: timeout, for: session)
-        }
+        try base.open(timeout: timeout, for: session)
     }
 
-    func dropWatches(_ watches: [SetWatch]) -> Bool {
-        switch self {
-        case .bridge(let bridge): bridge.dropWatches(watches)
-        case .other(let transport): transport.dropWatches(watches)
-        }
-    }
+    func dropWatches(_ watches: [SetWatch]) -> Bool { base.dropWatches(watches) }
 
-    func close() {
-        switch self {
-        case .bridge(let bridge): bridge.close()
-        case .other(let transport): transport.close()
-        }
-    }
+    func close() { base.close() }
 
-    var hasNoConnection: Bool {
-        switch self {
-        case .bridge(let bridge): bridge.hasNoConnection
-        case .other(let transport): transport.hasNoConnection
-        }
-    }
-
-    var bridge: Bridge? {
-        if case .bridge(let bridge) = self { bridge } else { nil }
-    }
+    var hasNoConnection: Bool { base.hasNoConnection }
 }

@@ -4,9 +4,9 @@ import Testing
 
 @testable import ZooKeeper
 
-/// What the process lacks when it needs it first, and gets later.
+/// Tests recovery when a resource is unavailable on first use and becomes available later.
 @Suite(.runsInOwnProcess) struct LateResourceTests {
-    @Test func theLibraryIsLookedForAgain() async {
+    @Test func loadingLibraryIsRetriedAfterFailure() async {
         await #expect(processExitsWith: .success) {
             let variable = "ZOOKEEPER_C_CLIENT"
             let chosen = getenv(variable).map { String(cString: $0) }
@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func deadlinesAreKeptWithoutAFreeDescriptor() async {
+    @Test func timersFireWithoutFreeFileDescriptor() async {
         await #expect(processExitsWith: .success) {
             let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
             var limit = rlimit()
@@ -33,14 +33,14 @@ import Testing
             let before = LateResourceTests.cpuTime
             await LateResourceTests.pause(.seconds(1))
             let used = LateResourceTests.cpuTime - before
-            #expect(used < .milliseconds(300), "an idle process used \(used) in a second")
+            #expect(used < .milliseconds(300), "an idle process used \(used) of CPU time in one second")
         }
     }
 
     private static func pause(_ length: Duration) async {
-        let isOver = Promise<Void>()
-        TimerThread.shared.schedule(at: .now + length) { isOver.resolve(()) }
-        await isOver.value()
+        let hasFired = Promise<Void>()
+        TimerThread.shared.schedule(at: .now + length) { hasFired.resolve(()) }
+        await hasFired.value()
     }
 
     private static var cpuTime: Duration {

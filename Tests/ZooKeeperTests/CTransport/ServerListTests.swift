@@ -2,32 +2,32 @@ import Testing
 
 @testable import ZooKeeper
 
-/// What the C client makes of lists of servers; see `Bridge.list(_:after:)`.
+/// Tests how the C client would traverse the lists that `CClientTransport.serverList(_:after:)` builds.
 @Suite struct ServerListTests {
     private func servers(_ numbers: [Int], port: Int = 2181) -> [String] { numbers.map { "10.0.0.\($0):\(port)" } }
 
-    @Test(arguments: 1...9) func isOfOddLengthAndNamesAll(count: Int) {
+    @Test(arguments: 1...9) func listHasOddLengthAndContainsEveryServer(count: Int) {
         let list = Bridge.list(servers(Array(1...count)), after: ([], 0))
         #expect(list.count % 2 == 1)
         #expect(Set(list) == Set(servers(Array(1...count))))
     }
 
-    /// - Parameter failures: how many attempts fail before the first connection.
-    @Test(arguments: 2...9, 0...2) func neverTriesOneTwiceInARow(count: Int, failures: Int) {
+    /// - Parameter failures: The number of attempts that fail before the first connection.
+    @Test(arguments: 2...9, 0...2) func sameServerIsNeverTriedTwiceInARow(count: Int, failures: Int) {
         let list = Bridge.list(servers(Array(1...count)), after: ([], 0))
-        // One after the other until there is a connection; then, with each loss, two places further than the number of failures.
+        // The C client tries the entries in order until it connects, and advances by two after each lost connection.
         var attempts = Array(list.prefix(failures + 1))
-        var place = failures + 1
-        // Of two servers one has to follow itself somewhere: where the list begins anew.
+        var position = failures + 1
+        // With two servers, one must repeat where the list wraps around, so stop before that point.
         while attempts.count < (count == 2 ? list.count / 2 : 3 * list.count) {
-            attempts.append(list[place % list.count])
-            place += 2
+            attempts.append(list[position % list.count])
+            position += 2
         }
         for (one, next) in zip(attempts, attempts.dropFirst()) { #expect(one != next, "\(attempts)") }
     }
 
-    /// After a loss it moves on by two places. Of an even number of servers, that would be every second one.
-    @Test(arguments: 2...9) func leadsToAllFromAnyPlace(count: Int) {
+    /// The C client advances by two after a lost connection, which could skip half of an even number of servers.
+    @Test(arguments: 2...9) func everyServerIsReachedFromAnyPosition(count: Int) {
         let list = Bridge.list(servers(Array(1...count)), after: ([], 0))
         for start in list.indices {
             let attempts = (0..<(2 * count - 1)).map { list[(start + 2 * $0) % list.count] }
@@ -35,23 +35,23 @@ import Testing
         }
     }
 
-    /// Otherwise it would keep the old ones, as it compares no ports.
-    @Test func isOfAnotherLengthWhereTheHostsAreTheSame() {
+    /// The C client ignores ports, so it would keep the old servers if the new list had the same length.
+    @Test func lengthChangesWhenOnlyPortsChange() {
         let old = servers([1, 2, 3])
         let length = Bridge.list(old, after: ([], 0)).count
         #expect(Bridge.list(servers([1, 2, 3], port: 2182), after: (old, length)).count != length)
         #expect(Bridge.list(["10.0.0.1:1"], after: (["10.0.0.1:2"], 1)).count == 3)
     }
 
-    /// More servers are a reason to move for it, and there are none.
-    @Test func isNotLongerWhereAServerIsReplaced() {
+    /// A longer list could make the C client move to another server, even though no server was added.
+    @Test func listDoesNotGrowWhenServerIsReplacedOrRemoved() {
         let old = servers([1, 2, 3])
         let length = Bridge.list(old, after: ([], 0)).count
         #expect(Bridge.list(servers([1, 2, 4]), after: (old, length)).count == length)
         #expect(Bridge.list(servers([1, 2]), after: (old, length)).count < length)
     }
 
-    @Test func isEmptyOfNobody() {
+    @Test func listIsEmptyWithoutAddresses() {
         #expect(Bridge.list([], after: ([], 0)).isEmpty)
     }
 }

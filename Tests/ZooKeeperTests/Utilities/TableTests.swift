@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 @Suite struct SlotArrayTests {
-    @Test func aKeyIsGoodOnce() {
+    @Test func keyIsInvalidAfterRemoval() {
         var slots = SlotArray<String>()
         let first = slots.insert("a")
         let second = slots.insert("b")
@@ -20,7 +20,7 @@ import ZooKeeperTestKit
         #expect(reused < 1 << 48)
     }
 
-    @Test func keysOfNobodyFindNothing() {
+    @Test func unknownKeysRemoveNothing() {
         var slots = SlotArray<Int>()
         #expect(slots.remove(0) == nil)
         #expect(slots.remove(.max) == nil)
@@ -41,7 +41,7 @@ import ZooKeeperTestKit
             completion: .handler(handler), details: .init(deadline: deadline, isWrite: true, isSent: true, watch: nil))
     }
 
-    @Test func aCancellationThatComesFirstIsNotLost() {
+    @Test func cancellationBeforeRecordRejectsTheRequest() {
         var table = RequestTable()
         let id = table.reserve()
         #expect(table.cancel(id) == nil)
@@ -49,7 +49,7 @@ import ZooKeeperTestKit
         #expect(table.count == 0)
     }
 
-    @Test func anAnswerAndACancellationDoNotBothCount() {
+    @Test func cancellationAfterResponseIsIgnored() {
         var table = RequestTable()
         let id = table.reserve()
         #expect(table.record(id, entry(deadline: .now)) == true)
@@ -59,7 +59,7 @@ import ZooKeeperTestKit
         #expect(table.count == 0)
     }
 
-    @Test func theLateAnswerOfAnAbandonedRequestStillSettlesItsWatch() throws {
+    @Test func lateResponseToAbandonedRequestStillReturnsItsWatch() throws {
         var table = RequestTable()
         let watch = WatchID(key: 1, subscriber: 1)
         func entry(isSent: Bool) -> RequestTable.Entry {
@@ -77,13 +77,13 @@ import ZooKeeperTestKit
         #expect(table.removeOverdue(at: .now).count == 1)
         #expect(table.removeOverdue(at: .now).isEmpty)
         #expect(table.remove(overdue)?.details.watch == watch)
-        // One that was never sent has no answer.
+        // A request that was never sent gets no response, so its entry is removed immediately.
         let parked = table.insert(entry(isSent: false))
         #expect(table.cancel(parked) != nil)
         #expect(table.count == 0)
     }
 
-    @Test func overdueRequestsAreTakenOut() {
+    @Test func overdueRequestsAreRemoved() {
         var table = RequestTable()
         let now = Uptime.now
         let late = table.insert(entry(deadline: now - .seconds(1)))
@@ -94,14 +94,14 @@ import ZooKeeperTestKit
         #expect(table.remove(late) == nil)
         #expect(table.earliestDeadline == now + .seconds(1))
         #expect(table.remove(early) != nil)
-        // A request that is just being made is not lost when the others are taken out.
+        // Removing all requests must keep a slot that is reserved but not yet recorded.
         #expect(table.removeAll().isEmpty)
         #expect(table.record(reserved, entry(deadline: now)) == true)
     }
 }
 
 @Suite struct TimerHeapTests {
-    @Test func valuesComeInOrder() {
+    @Test func valuesArePoppedInDeadlineOrder() {
         var heap = TimerHeap<Int>()
         var generator = SeededGenerator(seed: 3)
         let start = Uptime.now
@@ -126,7 +126,7 @@ import ZooKeeperTestKit
         #expect(earliest == nil)
     }
 
-    @Test func cancelledTimersDoNotPileUp() {
+    @Test func cancelledTimersDoNotAccumulate() {
         var heap = TimerHeap<Int>()
         let due = Uptime.now + .seconds(3600)
         for value in 0..<100_000 { heap.remove(heap.insert(value, due: due)) }
@@ -136,7 +136,7 @@ import ZooKeeperTestKit
 }
 
 @Suite struct LogLineTests {
-    @Test func theCClientsLineIsTakenApart() {
+    @Test func cClientLineIsParsedIntoLevelFunctionAndMessage() {
         let line = LogLine(
             "2026-01-31 12:00:00,000:71(0x7f12):ZOO_ERROR@handle_socket_error_msg@2576: Socket [127.0.0.1:1] zk retcode=-4: refused"
         )
@@ -145,14 +145,14 @@ import ZooKeeperTestKit
         #expect(line.message == "Socket [127.0.0.1:1] zk retcode=-4: refused")
     }
 
-    @Test func anyOtherLineIsKeptAsItIs() {
+    @Test func unrecognizedLineIsPreserved() {
         let line = LogLine("something else", suppressed: 3)
         #expect(line.level == .info)
         #expect(line.message == "something else")
         #expect(line.metadata["zookeeper.suppressed"] == "3")
     }
 
-    @Test func aFloodIsThrottledAndCounted() {
+    @Test func excessLinesAreSuppressedAndCounted() {
         var throttle = LogThrottle()
         let start = ContinuousClock.now
         var admitted = 0

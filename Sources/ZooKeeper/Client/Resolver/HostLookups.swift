@@ -1,9 +1,9 @@
 import Locking
 import Logging
 
-/// The host name lookups of one client. Each name is resolved on its own thread, so a slow one delays no other.
+/// The DNS lookups of one client. Each name is resolved on its own thread, so a slow lookup does not delay the others.
 ///
-/// A lookup cannot be interrupted. Callers therefore share the one that is in flight, which limits the threads to one
+/// A lookup cannot be interrupted. Callers therefore share the one that is in flight, so there is at most one thread
 /// for each name.
 final class HostLookups: Sendable {
     typealias Server = ConnectString.Server
@@ -14,7 +14,7 @@ final class HostLookups: Sendable {
         var running: (start: Uptime, handlers: [Handler])?
         /// The reason why the latest lookup failed.
         var failure: String?
-        /// The latest addresses. They are kept while the name server cannot be asked.
+        /// The most recent addresses. They are kept while the name server is unreachable.
         var addresses: [String] = []
     }
 
@@ -26,7 +26,8 @@ final class HostLookups: Sendable {
         (self.logger, self.resolve) = (logger, resolve)
     }
 
-    /// Resolves `server` and calls `handler` with the result. If the process cannot start a thread, blocks until then.
+    /// Resolves `server` and calls `handler` with the result. If the process cannot start a thread, the lookup blocks
+    /// the calling thread.
     func lookUp(_ server: Server, then handler: @escaping Handler) {
         if HostResolver.isNumeric(server.host) { return handler(resolve(server)) }
         let isFirst = entries.withLock { entries in
@@ -38,19 +39,19 @@ final class HostLookups: Sendable {
     }
 
     private func run(_ server: Server) {
-        let answer = resolve(server)
+        let result = resolve(server)
         let previous = entries.withLock { entries in
             let previous = entries[server] ?? Entry()
-            let addresses = answer.mayPass ? previous.addresses : answer.addresses
-            entries[server] = Entry(failure: answer.failure, addresses: addresses)
+            let addresses = result.mayPass ? previous.addresses : result.addresses
+            entries[server] = Entry(failure: result.failure, addresses: addresses)
             return previous
         }
-        if let failure = answer.failure, failure != previous.failure {
+        if let failure = result.failure, failure != previous.failure {
             logger.report(
                 .warning, "host not found",
                 metadata: ["zookeeper.host": "\(server.host)", "zookeeper.error": "\(failure)"])
         }
-        for handler in previous.running?.handlers ?? [] { handler(answer) }
+        for handler in previous.running?.handlers ?? [] { handler(result) }
     }
 
     /// Returns the addresses that these names had when they were last resolved.

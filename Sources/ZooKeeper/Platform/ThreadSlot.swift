@@ -1,6 +1,10 @@
+#if canImport(Glibc)
 import Glibc
+#else
+import Darwin
+#endif
 
-/// Room for one pointer in each thread, for values that have to be found without being passed along.
+/// Thread-local storage for one pointer, for values that cannot be passed as parameters.
 struct ThreadSlot {
     private let key: pthread_key_t
 
@@ -10,7 +14,7 @@ struct ThreadSlot {
         self.key = key
     }
 
-    /// The pointer of this thread; `nil` at first.
+    /// The calling thread's pointer, which is initially `nil`.
     var pointer: UnsafeMutableRawPointer? {
         get { pthread_getspecific(key) }
         nonmutating set { pthread_setspecific(key, newValue) }

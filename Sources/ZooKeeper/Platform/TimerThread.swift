@@ -1,16 +1,21 @@
-internal import CZooKeeper
-import Glibc
 import Locking
 
-/// One thread for the deadlines of the whole process, separate from Swift's cooperative pool. While that pool was busy,
-/// a task's timer of 100 ms was measured to fire after 3.1 s, which is too late for a lock.
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
+
+/// A single thread that runs all timers in the process, independently of Swift's cooperative pool.
 ///
-/// The clock is that of `ContinuousClock` (`CLOCK_BOOTTIME`), so time asleep counts. Bodies run on the thread itself
-/// and must not block.
+/// While that pool was busy, a task's 100 ms timer was measured to fire after 3.1 s, which is too late for a lock.
+///
+/// Deadlines use `ContinuousClock`, so they include time during which the machine is suspended. Timer bodies run on
+/// this thread and must not block.
 package final class TimerThread: Sendable {
     package struct ID: Hashable, Sendable { fileprivate let key: TimerHeap<@Sendable () -> Void>.Key }
 
-    /// No deadline is kept without the thread, so the first use waits until the process can start it.
+    /// The shared instance. No timer can fire without the thread, so the first access blocks until it has started.
     package static let shared: TimerThread = {
         while !startIfPossible() { usleep(10_000) }
         return instance
@@ -22,12 +27,12 @@ package final class TimerThread: Sendable {
         var timers = TimerHeap<@Sendable () -> Void>()
         var isRunning = false
         var armed: Uptime?
-        /// The kernel's timer; `nil` until the process has a descriptor to spare.
-        var descriptor: Int32?
+        /// The underlying timer, or `nil` until the process has a free file descriptor for it.
+        var deadlineTimer: DeadlineTimer?
     }
 
-    /// The longest time that the kernel's timer is set to, about a year. A timer that is due later is set again then.
-    /// (A `Duration` may be longer than its `components` can express.)
+    /// The longest delay for the underlying timer, about a year. For a later deadline, it is armed again after that
+    /// time. The limit is needed because a `Duration` can exceed the range of its `components`.
     private static let longestSleep = Duration.seconds(1 << 25)
 
     private let state = Locked(State())
@@ -42,7 +47,7 @@ package final class TimerThread: Sendable {
         }
     }
 
-    /// Runs `body` on the timer thread at `due`, or at once if that has passed.
+    /// Runs `body` on the timer thread at `due`, or as soon as possible if that time has passed.
     @discardableResult
     package func schedule(at due: ContinuousClock.Instant, _ body: @escaping @Sendable () -> Void) -> ID {
         let due = Uptime(due)
@@ -53,39 +58,33 @@ package final class TimerThread: Sendable {
         }
     }
 
-    /// Cancels a timer. Its body does not start after this, but may be running already.
+    /// Cancels a timer. Its body will not start after this call, but may already be running.
     package func cancel(_ id: ID) {
-        // Released outside the lock, since the closure may be the last owner of something whose deinit schedules again.
+        // Release the closure outside the lock, because it may be the last owner of an object whose deinit schedules a
+        // timer.
         let body = state.withLock { $0.timers.remove(id.key) }
         _ = body
     }
 
     private func arm(_ due: Uptime, _ state: inout State) {
         state.armed = due
-        guard let descriptor = state.descriptor else { return }
-        let (seconds, attoseconds) = min(max(.nanoseconds(1), due - .now), Self.longestSleep).components
-        // A time of zero would disarm the timer.
-        var specification = itimerspec()
-        specification.it_value = timespec(tv_sec: Int(seconds), tv_nsec: max(1, Int(attoseconds / 1_000_000_000)))
-        timerfd_settime(descriptor, 0, &specification, nil)
+        state.deadlineTimer?.arm(after: min(max(.nanoseconds(1), due - .now), Self.longestSleep))
     }
 
     private func run() {
-        let descriptor = kernelTimer()
-        state.withLock { $0.descriptor = descriptor }
+        let timer = makeDeadlineTimer()
+        state.withLock { $0.deadlineTimer = timer }
         fireDue()
         while true {
-            var expirations: UInt64 = 0
-            _ = read(descriptor, &expirations, MemoryLayout<UInt64>.size)
+            timer.wait()
             fireDue()
         }
     }
 
-    /// Creates the kernel's timer. While the process has no free descriptor, looks at the clock instead.
-    private func kernelTimer() -> Int32 {
+    /// Creates the underlying timer. While the process has no free file descriptor, polls for due timers every 10 ms.
+    private func makeDeadlineTimer() -> DeadlineTimer {
         while true {
-            let descriptor = timerfd_create(CLOCK_BOOTTIME, Int32(TFD_CLOEXEC))
-            if descriptor >= 0 { return descriptor }
+            if let timer = DeadlineTimer.make() { return timer }
             usleep(10_000)
             fireDue()
         }

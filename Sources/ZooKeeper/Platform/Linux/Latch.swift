@@ -1,10 +1,11 @@
 internal import CZooKeeper
 import Glibc
 
-/// A latch that lets one thread wait for another, for a limited time. For threads that may block; tasks use
-/// ``Promise``.
+/// A counting semaphore that lets one thread wait for another. Each call of ``open()`` ends one wait.
 ///
-/// `@unchecked Sendable`: a POSIX semaphore may be used by several threads.
+/// Use it only on threads that may block; tasks use ``Promise``.
+///
+/// `@unchecked Sendable`: POSIX semaphores are thread-safe.
 final class Latch: @unchecked Sendable {
     private let semaphore = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
 
@@ -25,7 +26,7 @@ final class Latch: @unchecked Sendable {
         while sem_wait(semaphore) != 0 && errno == EINTR {}
     }
 
-    /// Returns when the latch is opened, or after `limit`.
+    /// Blocks until the latch is opened or `limit` has elapsed.
     func wait(atMost limit: Duration) {
         var due = timespec()
         clock_gettime(CLOCK_MONOTONIC, &due)

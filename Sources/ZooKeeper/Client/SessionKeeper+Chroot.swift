@@ -1,20 +1,20 @@
 import Locking
 import Logging
 
-/// Creates what is above the root of the client anew when the servers have lost it: their data may be gone, or the
-/// client may have moved to another ensemble. The root itself can be created in the client's own session.
+/// Recreates the parent znodes of the chroot if they are missing, for example because the servers lost their data or
+/// the client moved to another ensemble. The chroot itself can be created in the client's own session.
 extension SessionKeeper {
-    /// Creates the znodes above the root, open to everybody. Calls at the same time share one attempt, which goes on if
-    /// one of them ends early.
+    /// Creates the parent znodes of the chroot with an open ACL. Concurrent calls share one attempt, which continues
+    /// even if one of them times out or is cancelled.
     ///
-    /// - Returns: why they do not exist; `nil` if they do. `rootIsGone` if the client has never worked with its root,
-    ///   whose name may be wrong then.
+    /// - Returns: `nil` if the parents exist, or the failure otherwise. The failure is `rootIsGone` if the client has
+    ///   never found its chroot, because the path may then be wrong.
     func makeParentsOfRoot(by deadline: ContinuousClock.Instant) async -> RequestFailure? {
         let attempt = core.withLock { core -> Task<RequestFailure?, Never>? in
             guard core.hasWorked, makeTransport == nil, broadcast.state != .closed else { return nil }
             if core.makingParentsOfRoot == nil {
                 core.makingParentsOfRoot = Task.detached { [self] in
-                    let failure = await createParentsOfRoot()
+                    let failure = await createParentsWithNewClient()
                     self.core.withLock { $0.makingParentsOfRoot = nil }
                     return failure
                 }
@@ -29,22 +29,23 @@ extension SessionKeeper {
         return await result.valueUnlessCancelled() ?? RequestFailure(.cancelled)
     }
 
-    private func createParentsOfRoot() async -> RequestFailure? {
-        var (above, credentials) = core.withLock { ($0.servers, $0.credentials) }
-        guard let parent = above.chroot.parent, parent != .root else { return .rootIsGone }
-        above.chroot = parent
+    private func createParentsWithNewClient() async -> RequestFailure? {
+        var (parentServers, credentials) = core.withLock { ($0.servers, $0.credentials) }
+        guard let parent = parentServers.chroot.parent, parent != .root else { return .rootIsGone }
+        parentServers.chroot = parent
         var configuration = configuration
-        (configuration.servers, configuration.credentials) = (above.description, credentials)
+        (configuration.servers, configuration.credentials) = (parentServers.description, credentials)
         do throws(ZooKeeperError) {
             try await ZooKeeperClient.createRoot(configuration)
         } catch {
-            logger.report(.error, "cannot create what is above the root", metadata: ["zookeeper.error": "\(error)"])
-            // Any other failure may pass. Callers try again after a request that has timed out.
+            logger.report(
+                .error, "cannot create the parent znodes of the chroot", metadata: ["zookeeper.error": "\(error)"])
+            // Any other failure may be transient. Report it as a timeout, which callers retry.
             let isFinal = [.notAuthorized, .authenticationFailed, .noChildrenForEphemerals].contains(error.code)
             return isFinal ? .rootIsGone : RequestFailure(.requestTimedOut)
         }
         logger.report(
-            .warning, "what is above the root of the client was gone, and was created again, open to everybody",
+            .warning, "parent znodes of the chroot were missing; recreated them with an open ACL",
             metadata: ["zookeeper.path": "\(parent)"])
         return nil
     }

@@ -6,17 +6,17 @@ import Testing
     private let read = Request.exists(.root, watch: nil)
     private let credential = Request.authenticate(.digest(user: "shop", password: "secret"))
 
-    /// Requests by number, handed over as ``SendOrder`` says; the first ones may be answered.
-    private struct Line {
+    /// Simulates a connection that sends numbered requests as ``SendOrder`` allows, and completes them in order.
+    private struct Connection {
         var order = SendOrder()
         var sent: [UInt64] = []
         var unanswered = 0
 
-        mutating func make(_ request: Request, _ number: UInt64) {
+        mutating func submit(_ request: Request, _ number: UInt64) {
             if order.admits(request, RequestID(key: number), unanswered: unanswered) { send(number) }
         }
 
-        mutating func answer() {
+        mutating func completeOldest() {
             unanswered -= 1
             while let next = order.next(unanswered: unanswered) { send(next.id.key) }
         }
@@ -28,46 +28,46 @@ import Testing
     }
 
     @Test func ordinaryRequestsNeverWait() {
-        var line = Line()
-        for number in 0..<5 { line.make(read, UInt64(number)) }
-        #expect(line.sent == [0, 1, 2, 3, 4])
-        #expect(line.order.held.isEmpty)
+        var connection = Connection()
+        for number in 0..<5 { connection.submit(read, UInt64(number)) }
+        #expect(connection.sent == [0, 1, 2, 3, 4])
+        #expect(connection.order.held.isEmpty)
     }
 
-    @Test func aCredentialTravelsAlone() {
-        var line = Line()
-        for number in [1, 2] as [UInt64] { line.make(read, number) }
-        line.make(credential, 3)
-        // Behind the credential, though the C client would take them.
-        for number in [4, 5] as [UInt64] { line.make(read, number) }
-        #expect(line.sent == [1, 2])
-        line.answer()
-        #expect(line.sent == [1, 2])
-        line.answer()
-        #expect(line.sent == [1, 2, 3])
-        line.make(read, 6)
-        #expect(line.sent == [1, 2, 3])
-        line.answer()
-        #expect(line.sent == [1, 2, 3, 4, 5, 6])
-        line.make(read, 7)
-        #expect(line.sent.last == 7)
+    @Test func credentialIsNeverInFlightWithOtherRequests() {
+        var connection = Connection()
+        for number in [1, 2] as [UInt64] { connection.submit(read, number) }
+        connection.submit(credential, 3)
+        // These wait behind the credential, even though the C client would accept them.
+        for number in [4, 5] as [UInt64] { connection.submit(read, number) }
+        #expect(connection.sent == [1, 2])
+        connection.completeOldest()
+        #expect(connection.sent == [1, 2])
+        connection.completeOldest()
+        #expect(connection.sent == [1, 2, 3])
+        connection.submit(read, 6)
+        #expect(connection.sent == [1, 2, 3])
+        connection.completeOldest()
+        #expect(connection.sent == [1, 2, 3, 4, 5, 6])
+        connection.submit(read, 7)
+        #expect(connection.sent.last == 7)
     }
 
-    @Test func credentialsFollowOneAnother() {
-        var line = Line()
-        for number in [1, 2, 3] as [UInt64] { line.make(credential, number) }
-        line.make(read, 4)
-        #expect(line.sent == [1])
-        line.answer()
-        line.answer()
-        #expect(line.sent == [1, 2, 3])
-        line.answer()
-        #expect(line.sent == [1, 2, 3, 4])
+    @Test func credentialsAreSentOneAtATime() {
+        var connection = Connection()
+        for number in [1, 2, 3] as [UInt64] { connection.submit(credential, number) }
+        connection.submit(read, 4)
+        #expect(connection.sent == [1])
+        connection.completeOldest()
+        connection.completeOldest()
+        #expect(connection.sent == [1, 2, 3])
+        connection.completeOldest()
+        #expect(connection.sent == [1, 2, 3, 4])
     }
 }
 
 @Suite struct WatchContextTests {
-    @Test func aNumberLeadsBackToTheWatch() throws {
+    @Test func contextIdentifiesWatchByKeyOrPath() throws {
         var table = WatchTable(prefixLength: 0)
         let lists: [WatchTable.List] = [.data, .exists, .children]
         for number in 0..<900 {
@@ -85,8 +85,8 @@ import Testing
 }
 
 @Suite struct RequestNumberTests {
-    @Test func theReservedNumbersAreSkipped() {
-        // Up to the margin, and then far behind zero.
+    @Test func reservedNumbersAreSkipped() {
+        // Start just before the margin. The skip then moves far past zero.
         var numbers = RequestNumbers(next: -RequestNumbers.margin - 2)
         let early = (0..<2).map { _ in numbers.count(at: 0) }
         #expect(early == [0, 0])
@@ -96,10 +96,10 @@ import Testing
         #expect(late == [0, 0, 0, 0, 0])
     }
 
-    /// Or they would not be skipped the next time.
-    @Test func theyStayBehindThoseOfTheCClient() {
+    /// If the tracked number overtook the real one, the reserved numbers would not be skipped on the next wraparound.
+    @Test func trackedNumberNeverExceedsCClientNumber() {
         let (now, uncounted): (Int32, Int32) = (1_800_000_000, 300)
-        // As in zookeeper.c: `get_xid`.
+        // Mirrors `get_xid` in zookeeper.c.
         var last: Int32 = -RequestNumbers.margin - 10 + uncounted
         func next() -> Int32 {
             if last == -1 { last = now }
@@ -115,7 +115,7 @@ import Testing
         #expect(numbers.next <= last && last - numbers.next <= RequestNumbers.margin)
     }
 
-    @Test func theyGoRound() {
+    @Test func numbersWrapAroundWithoutOverflow() {
         var numbers = RequestNumbers(next: .max)
         let counted = (0..<3).map { _ in numbers.count(at: 0) }
         #expect(counted == [0, 0, 0])

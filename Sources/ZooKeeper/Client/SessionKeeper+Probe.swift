@@ -1,0 +1,120 @@
+import Locking
+import Logging
+
+/// Uses a second session, the probe, to detect that the servers are rejecting the client's session permanently.
+///
+/// A server rejects any client that has seen a later transaction than the server's own latest one. This happens if the
+/// server has lost its data, was restored from a backup or belongs to another ensemble. The server closes the
+/// connection without an error, and the C client retries. That looks like an outage, during which the client must keep
+/// its session because it may still be alive on the servers. The probe distinguishes the two cases, because servers
+/// that reject only the old session will accept a new one.
+extension SessionKeeper {
+    /// Returns how long a session must be disconnected before a probe is opened. The probe must then stay connected for
+    /// the same time while the session remains disconnected.
+    ///
+    /// This is long enough for the C client to abandon a server that accepts connections but never responds, which
+    /// takes two thirds of the session timeout, and to try the next one.
+    private static func probeDelay(_ session: Session) -> Duration { session.timeout * 3 / 4 }
+
+    /// Schedules a probe, which is opened only if the session is still disconnected after the delay.
+    ///
+    /// - Parameter epoch: The number of the connection that was lost.
+    func doubt(_ session: Session, epoch: UInt64) {
+        TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, weak session] in
+            guard let self, let session, session.hasLostConnection(epoch) else { return }
+            DetachedThread.start("zk-scout") { self.openProbe(for: session, epoch) }
+        }
+    }
+
+    private func openProbe(for session: Session, _ epoch: UInt64) {
+        let (servers, credentials) = core.withLock { ($0.servers, $0.credentials) }
+        guard
+            let probe = try? Session(
+                over: carrier(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
+                timeout: configuration.sessionTimeout,
+                credentials: credentials, logger: logger,
+                observer: { [weak self, weak session] probe, event in
+                    guard let self, let session else { return }
+                    probeChanged(probe, event, for: session, epoch)
+                })
+        else { return doubt(session, epoch: epoch) }
+        // The session may have reconnected during a slow DNS lookup.
+        let isLate = !session.hasLostConnection(epoch)
+        let previous = core.withLock { core -> Session? in
+            // Closing the client waits until the probe has closed.
+            core.ending.removeAll { $0.closed.current != nil }
+            core.ending.append(probe)
+            guard !isLate else { return nil }
+            defer { core.scout = probe }
+            return core.scout
+        }
+        previous?.end(.closed)
+        catchUp(probe, openedWith: servers)
+        if !session.hasLostConnection(epoch) || broadcast.state == .closed { probe.end(.closed) }
+    }
+
+    private func probeChanged(_ probe: Session, _ event: Session.Event, for session: Session, _ epoch: UInt64) {
+        switch event {
+        case .connected(let connection): verifyProbe(probe, connection, for: session, epoch)
+        case .suspended:
+            // The servers may also have lost transactions that the probe has seen, and would then reject it too. Start
+            // a new probe, which has seen none.
+            probe.end(.closed)
+            doubt(session, epoch: epoch)
+        case .ended(let code) where code != .closed:
+            doubt(session, epoch: epoch)
+        case .ended, .shuttingDown: break
+        }
+    }
+
+    /// Sends a request on the probe, because any service can accept a connection. Retries if the server is too busy.
+    private func verifyProbe(_ probe: Session, _ connection: UInt64, for session: Session, _ epoch: UInt64) {
+        guard probe.link == .connected, probe.epoch == connection else { return }
+        probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { [weak self] result in
+            guard let self else { return }
+            if result.isAnswer { return expireIfStillRejected(session, epoch, with: probe, connection) }
+            TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self] in
+                self?.verifyProbe(probe, connection, for: session, epoch)
+            }
+        }
+    }
+
+    /// Closes the probe. Call this when the client's session has reconnected or ended.
+    func recallScout() {
+        let probe = core.withLock { $0.scout.take() }
+        probe?.end(.closed)
+    }
+
+    /// Expires `session` if it stays disconnected for the whole delay while the probe stays connected.
+    private func expireIfStillRejected(_ session: Session, _ epoch: UInt64, with probe: Session, _ connection: UInt64) {
+        let handshakes = session.core.withLock { $0.handshakes }
+        TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self] in
+            guard let self, session.hasLostConnection(epoch), probe.link == .connected, probe.epoch == connection else {
+                return
+            }
+            // If a server accepted the session in the meantime, however briefly, the rejection is not permanent.
+            guard session.end(.sessionExpired, if: { $0.handshakes == handshakes && $0.epoch == epoch }) else {
+                return expireIfStillRejected(session, epoch, with: probe, connection)
+            }
+            logger.report(
+                .warning,
+                """
+                the servers reject this session but accept a new one, so the client is abandoning it: their latest \
+                transaction is older than one that this client has seen. Check whether their data was lost or restored \
+                from a backup, or whether this is a different ensemble
+                """,
+                metadata: [
+                    "zookeeper.session": .string(session.id.hexadecimal), "zookeeper.server": "\(probe.server ?? "?")",
+                ])
+        }
+    }
+}
+
+extension RequestResult {
+    fileprivate var isAnswer: Bool {
+        switch self {
+        case .success: true
+        case .failure(let failure): failure.code.isAnswer
+        }
+    }
+}

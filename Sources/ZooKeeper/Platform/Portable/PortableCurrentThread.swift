@@ -1,0 +1,12 @@
+#if PORTABLE
+import Foundation
+
+/// Operations on the calling thread.
+enum CurrentThread {
+    /// The name that debuggers show.
+    static var name: String {
+        get { Thread.current.name ?? "" }
+        set { Thread.current.name = newValue }
+    }
+}
+#endif

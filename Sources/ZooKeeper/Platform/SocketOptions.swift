@@ -1,0 +1,23 @@
+#if canImport(Glibc)
+import Glibc
+#else
+import Darwin
+#endif
+
+/// Sets options on TCP sockets. Failures are ignored, because the C client may already have closed the socket.
+enum SocketOptions {
+    /// Makes the kernel send any data that it is holding back, even if the socket is corked.
+    static func flush(_ socket: Int32) { setTCPOption(TCP_NODELAY, to: 1, on: socket) }
+
+    /// Enlarges the send buffer to `size` bytes if it is smaller. The system may cap it at a lower value.
+    static func growSendBuffer(to size: Int32, on socket: Int32) {
+        var (current, wanted, length) = (Int32(0), size, socklen_t(MemoryLayout<Int32>.size))
+        guard getsockopt(socket, SOL_SOCKET, SO_SNDBUF, &current, &length) == 0, current < wanted else { return }
+        setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &wanted, length)
+    }
+
+    static func setTCPOption(_ option: Int32, to value: Int32, on socket: Int32) {
+        var value = value
+        setsockopt(socket, Int32(IPPROTO_TCP), option, &value, socklen_t(MemoryLayout<Int32>.size))
+    }
+}

@@ -1,0 +1,37 @@
+/// A transport that connects to real servers. An in-memory transport has no addresses and does not conform.
+protocol NetworkTransport: Transport {
+    /// The numeric addresses that the transport can connect to.
+    var hosts: [String] { get }
+
+    /// The identity of the session, or `nil` before the first connection and after the transport is closed.
+    var identity: SessionIdentity? { get }
+
+    /// The most recent failure for each server since the transport was last connected.
+    var connectionFailures: [ConnectionFailure] { get }
+
+    /// The rate-limited log of the client that owns this transport.
+    var log: LogOutlet { get }
+
+    /// Replaces the numeric addresses. The transport may move to another server to balance the load.
+    ///
+    /// - Parameter keepsOthers: Whether to keep the previous addresses and try them after the new ones.
+    func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool)
+
+    /// Adds addresses without disturbing an established connection.
+    func addHosts(_ addresses: [String])
+
+    /// Starts using the addresses that ``addHosts(_:)`` deferred, unless the transport is connected.
+    func useSpareHosts()
+
+    /// Drops the connection, and stays disconnected until a matching call of ``resumeConnection()``.
+    func sendAway()
+
+    /// Balances one call of ``suspendConnection()``.
+    func callBack()
+}
+
+/// The ID and password of a session, with which a second transport can take the session over.
+struct SessionIdentity: Sendable {
+    var id: Int64
+    var password: [UInt8]
+}

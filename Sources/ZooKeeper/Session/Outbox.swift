@@ -1,0 +1,55 @@
+/// The sockets to which a thread has written requests that it has not flushed yet.
+///
+/// Requests that are made together are sent in one TCP segment. More importantly, the thread finishes its other work
+/// first. If the server runs on the same machine, the segment wakes a server thread that may immediately preempt the
+/// sender. This was measured to stall the event loop for 100 to 200 µs at a time, while the event that granted the lock
+/// to the next waiter sat unread on another socket. The loop therefore delivers everything that it has received before
+/// it flushes.
+struct Outbox {
+    private var sockets: [Int32] = []
+
+    private static let slot = ThreadSlot()
+
+    /// This thread's outbox, or `nil` if the thread flushes each request immediately.
+    private static var current: UnsafeMutablePointer<Outbox>? {
+        slot.pointer?.assumingMemoryBound(to: Outbox.self)
+    }
+
+    /// Gives this thread an outbox while `body` runs, and then flushes every socket in it.
+    static func open(_ body: () -> Void) {
+        guard current == nil else { return body() }
+        // Store the outbox's address in the thread, so that any code that `body` calls can find it.
+        withUnsafeTemporaryAllocation(of: Outbox.self, capacity: 1) { memory in
+            guard let outbox = memory.baseAddress else { return body() }
+            outbox.initialize(to: Outbox())
+            slot.pointer = UnsafeMutableRawPointer(outbox)
+            body()
+            sendAll()
+            slot.pointer = nil
+            outbox.deinitialize(count: 1)
+        }
+    }
+
+    /// Flushes the socket, either immediately or together with the rest of this thread's outbox.
+    ///
+    /// Do not call this under the transport's lock, because the server may preempt this thread, and other threads would
+    /// have to wait for the lock. The C client may therefore have closed the socket already. In that case the call does
+    /// nothing or, if the descriptor number was reused, flushes another socket early.
+    static func send(_ socket: Int32) {
+        guard let current else { return flush(socket) }
+        if !current.pointee.sockets.contains(socket) { current.pointee.sockets.append(socket) }
+    }
+
+    /// Flushes every socket in this thread's outbox.
+    static func sendAll() {
+        guard let current else { return }
+        for socket in current.pointee.sockets { flush(socket) }
+        current.pointee.sockets.removeAll(keepingCapacity: true)
+    }
+
+    /// Makes the kernel send the data that it is holding back. Sockets are corked because the C client writes a
+    /// packet's length and its body separately. Each would otherwise be sent in its own segment and wake the server.
+    private static func flush(_ socket: Int32) {
+        if socket >= 0 { SocketOptions.flush(socket) }
+    }
+}

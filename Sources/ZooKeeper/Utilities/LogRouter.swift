@@ -1,0 +1,52 @@
+import Locking
+package import Logging
+
+extension Logger {
+    /// Logs a message on a dedicated logging thread, because a log handler may block, for example on a full pipe.
+    ///
+    /// Blocking must not delay the event loop, which keeps all sessions alive, or the timer thread, which ends leases
+    /// on time.
+    package func report(
+        _ level: Level, _ message: Message, metadata: Metadata = [:], file: String = #fileID,
+        function: String = #function, line: UInt = #line
+    ) {
+        guard level >= logLevel else { return }
+        LogRouter.shared.write {
+            log(level: level, message, metadata: metadata, file: file, function: function, line: line)
+        }
+    }
+}
+
+/// Passes log messages to their loggers in order, on a separate thread.
+final class LogRouter: Sendable {
+    static let shared = LogRouter()
+
+    private struct State {
+        var queue: [@Sendable () -> Void] = []
+        var isDraining = false
+    }
+
+    private let state = Locked(State())
+
+    func write(_ body: @escaping @Sendable () -> Void) {
+        let mustStart = state.withLock { state in
+            state.queue.append(body)
+            guard !state.isDraining else { return false }
+            state.isDraining = true
+            return true
+        }
+        if mustStart { DetachedThread.start("zk-log") { self.drain() } }
+    }
+
+    private func drain() {
+        while true {
+            let next = state.withLock { state in
+                guard state.queue.isEmpty else { return Optional(state.queue.removeFirst()) }
+                state.isDraining = false
+                return nil
+            }
+            guard let next else { return }
+            next()
+        }
+    }
+}
