@@ -95,6 +95,8 @@ extension ZooKeeperError {
         /// The process has run out of file descriptors or threads and cannot open another session.
         public static let tooManySessions = Code(kind: .tooManySessions)
         /// ZooKeeper's C client, which this package needs at run time, is not installed on this machine.
+        ///
+        /// The portable build, which macOS uses, has no C client and reports this code for every real connection.
         public static let libraryMissing = Code(kind: .libraryMissing)
         /// The C client could not be initialized, or a server's response does not match the request.
         public static let internalInconsistency = Code(kind: .internalInconsistency)

@@ -160,7 +160,7 @@ import Darwin
                 let lock = try client.lock("/lock")
                 await #expect(throws: LockError.self) {
                     try await lock.withLock { _ in
-                        #expect(system("(sleep 4; kill -CONT \(getpid())) >/dev/null 2>&1 &") == 0)
+                        #expect(spawnShell("exec >/dev/null 2>&1; sleep 4; kill -CONT \(getpid())") == 0)
                         raise(SIGSTOP)
                         // Sleep until the body is cancelled.
                         try await Task.sleep(for: .seconds(60))
@@ -172,4 +172,12 @@ import Darwin
             #expect(!lines.all.contains { $0.contains(LeaseEndTests.overrunMessage) }, "\(lines.all)")
         }
     }
+}
+
+/// Starts a shell command without waiting for it, and returns 0 or an error number. Darwin does not offer `system`.
+private func spawnShell(_ command: String) -> Int32 {
+    let arguments = ["sh", "-c", command].map { (argument: String) in strdup(argument) }
+    defer { for argument in arguments { free(argument) } }
+    var pid = pid_t()
+    return posix_spawn(&pid, "/bin/sh", nil, nil, arguments + [nil], [nil])
 }
