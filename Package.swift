@@ -123,7 +123,7 @@ let package = Package(
             name: "TestSupport",
             dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .logging],
             path: "Tests/TestSupport",
-            exclude: needsLinux("Patience.swift"),
+            exclude: needsLinux("TestServer+LongSessions.swift"),
             swiftSettings: baseSettings),
         // Unit tests. Their folders mirror those of the sources, and they use only in-memory servers.
         .testTarget(

@@ -153,7 +153,7 @@ class Workloads:
         for thread in threads:
             thread.join()
         if log.failures or len(granted) != waiters:
-            return {"error": log.failures[0] if log.failures else "not everybody was granted a lock"}
+            return {"error": log.failures[0] if log.failures else "some waiters were never granted their lock"}
         return answer
 
     def _await_length(self, path, length, log):

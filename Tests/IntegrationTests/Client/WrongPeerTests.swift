@@ -18,7 +18,7 @@ import ZooKeeper
             for (peer, error) in errors {
                 #expect(error?.code == .notZooKeeper, "\(peer): \(String(describing: error))")
                 let text = error?.description ?? ""
-                #expect(text.contains("is it the right port?") && text.contains("127.0.0.1:"), "\(peer): \(text)")
+                #expect(text.contains("check the port") && text.contains("127.0.0.1:"), "\(peer): \(text)")
             }
         }
     }

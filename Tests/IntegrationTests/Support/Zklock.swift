@@ -42,7 +42,7 @@ struct Zklock: Sendable {
     func runUntilServed(_ arguments: [String]) async throws -> Ended {
         for _ in 1...5 {
             let ended = try await run(arguments)
-            guard ended.status == 125, ended.error.contains("no server of \(servers)") else { return ended }
+            guard ended.status == 125, ended.error.contains("no server at \(servers)") else { return ended }
         }
         return try await run(arguments)
     }

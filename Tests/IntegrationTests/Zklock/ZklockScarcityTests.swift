@@ -20,7 +20,7 @@ import ZooKeeperTestKit
         let ended = try await zklock.run(["run", "--timeout", timeout, "/x", "--", "true"])
         print("--timeout \(timeout) without a server: \(ended.elapsed)")
         #expect(ended.status == 125)
-        #expect(ended.error.contains("no server of 127.0.0.1:1"), "\(ended.error)")
+        #expect(ended.error.contains("no server at 127.0.0.1:1"), "\(ended.error)")
         #expect(ended.elapsed >= .seconds(seconds))
         #expect(ended.elapsed < .seconds(seconds) + (try await allowedDelay(zklock)))
     }
@@ -131,7 +131,7 @@ import ZooKeeperTestKit
             await proxy.refuse()
             let zklock = try Zklock(.quiet(proxy.connectString))
             let ended = try await zklock.run(["change", "--permits", "2", "--timeout", "3s", "/x"])
-            #expect(ended.status == 125 && ended.error.contains("answered within 3"), "\(ended.error)")
+            #expect(ended.status == 125 && ended.error.contains("responded within 3"), "\(ended.error)")
         }
     }
 }

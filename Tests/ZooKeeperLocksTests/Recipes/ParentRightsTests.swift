@@ -97,7 +97,7 @@ import ZooKeeperTestKit
                     try await recipe.use(client, [.readable, ACL(.write, scheme: "world", id: "anyone")])
                 }
                 #expect(error?.session?.code == .invalidACL, "\(recipe.testDescription): \(error as Any)")
-                #expect("\(error as Any)".contains("grant nobody 'create'"))
+                #expect("\(error as Any)".contains("does not grant 'create'"))
             }
             let made = try await client.exists(NodePath("/new"))
             #expect(made == nil)

@@ -122,7 +122,7 @@ import ZooKeeperTestKit
                 await (try await client.lock("/jobs").acquire()).release()
                 let error = await #expect(throws: LockError.self) { try await client.lock("/jobs").acquire() }
                 #expect(error?.session?.code == .notAuthorized)
-                #expect("\(error as Any)".contains("'delete' on /jobs"))
+                #expect("\(error as Any)".contains("'delete' permission on /jobs"))
                 await #expect(throws: LockError.self) { try await client.multiLock(["/other", "/jobs"]).acquire() }
                 // Leftover reader znodes do not block other readers.
                 for _ in 0..<2 { try await client.readWriteLock("/other").readLock.withLock { _ in } }

@@ -184,7 +184,7 @@ import ZooKeeperTestKit
                 let old = try client.semaphore("/s", permits: 7)
                 let error = await #expect(throws: LockError.self) { try await old.acquire(permits: 5) }
                 #expect(error?.session?.code == .invalidArgument)
-                #expect("\(error as Any)".contains("ask for at most 3"))
+                #expect("\(error as Any)".contains("request at most 3"))
                 #expect(try await old.tryAcquire(permits: 5) == nil)
                 try await old.withPermits(3) { _ in }
                 // Roll back to the old permit count.
