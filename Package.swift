@@ -74,7 +74,7 @@ let package = Package(
         .trait(name: "MetricsSupport", description: "Reports lock, session and request metrics to swift-metrics."),
         .trait(name: "DistributedTracingSupport", description: "Records spans for waiting for and holding a lock."),
         .trait(name: "ConfigurationSupport", description: "Reads client settings from swift-configuration."),
-        .trait(name: "Tools", description: "Builds `zklock`, the test kits and the examples."),
+        .trait(name: "Tools", description: "Builds `zklock`, the real-server test kits and the examples."),
         .default(enabledTraits: [
             "ServiceLifecycleSupport", "MetricsSupport", "DistributedTracingSupport", "ConfigurationSupport", "Tools",
         ]),
@@ -106,11 +106,7 @@ let package = Package(
         .target(
             name: "ZooKeeperTestKit",
             dependencies: ["Locking", "ZooKeeper"] + linuxOnly([.subprocess]),
-            // Everything that starts real servers.
-            exclude: needsLinux(
-                "Process", "Server", "Scoped.swift", "TestEnsemble.swift", "TestEnsemble+Configuration.swift",
-                "TestEnsemble+Leader.swift", "TestServer.swift", "TestServer+Configuration.swift",
-                "TestServer+Control.swift", "TestServer+Readiness.swift", "TestServer+Session.swift"),
+            exclude: needsLinux("RealServers"),
             swiftSettings: settings
         ),
         // Examples for users to copy. `EverydayTests` runs them.
@@ -143,7 +139,7 @@ let package = Package(
             swiftSettings: settings),
         .testTarget(
             name: "ZooKeeperTestKitTests", dependencies: ["TestSupport", "ZooKeeper", "ZooKeeperTestKit"],
-            exclude: needsLinux("Server"),
+            exclude: needsLinux("RealServers"),
             swiftSettings: settings),
     ]
 )

@@ -1,3 +1,4 @@
+#if Tools
 import ZooKeeper
 
 extension TestServer {
@@ -38,3 +39,4 @@ extension TestServer {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Dispatch
 import Glibc
 
@@ -56,3 +57,4 @@ struct FourLetterWord: Sendable {
         }
     }
 }
+#endif

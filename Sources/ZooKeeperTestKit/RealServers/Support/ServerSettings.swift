@@ -1,3 +1,4 @@
+#if Tools
 import ZooKeeper
 
 /// The text of a server's `zoo.cfg`, a Java properties file.
@@ -56,3 +57,4 @@ struct ServerSettings: Sendable, Equatable {
         return result
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// The files of one server, all stored in a dedicated directory.
@@ -76,3 +77,4 @@ struct ServerFiles: Sendable {
         return text.split(separator: "\n").suffix(lines).joined(separator: "\n")
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// JVM class data sharing archives, for processes that start many servers. An archive reduces the CPU time of a server
@@ -51,3 +52,4 @@ actor ClassArchives {
         return .unavailable
     }
 }
+#endif

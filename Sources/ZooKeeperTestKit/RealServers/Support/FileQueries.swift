@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// The file system operations used to locate an installation. They are closures so that tests can stub them.
@@ -25,3 +26,4 @@ struct FileQueries: Sendable {
         }
     )
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 /// The locations of Java and ZooKeeper's jars on this machine.
 struct ServerInstallation: Sendable, Hashable {
     /// The `java` executable.
@@ -84,3 +85,4 @@ struct ServerInstallation: Sendable, Hashable {
         return files.exists(logging) ? server + ":" + logging : server
     }
 }
+#endif

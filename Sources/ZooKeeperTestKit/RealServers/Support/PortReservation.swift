@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// Reserves a TCP port on 127.0.0.1 for one server. The reservation lasts as long as this object, even while the server
@@ -99,3 +100,4 @@ package final class PortReservation: Sendable {
         return numbers[0]...numbers[1]
     }
 }
+#endif

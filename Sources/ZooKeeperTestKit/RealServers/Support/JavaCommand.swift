@@ -1,3 +1,4 @@
+#if Tools
 import ZooKeeper
 
 /// The command line that starts a server.
@@ -43,3 +44,4 @@ struct JavaCommand: Sendable, Equatable {
 
         """
 }
+#endif

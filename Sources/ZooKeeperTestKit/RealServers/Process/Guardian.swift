@@ -1,3 +1,4 @@
+#if Tools
 import Subprocess
 
 /// A watchdog shell process that briefly outlives this process in order to clean up after it.
@@ -108,3 +109,4 @@ extension String {
         return String(front[...last])
     }
 }
+#endif

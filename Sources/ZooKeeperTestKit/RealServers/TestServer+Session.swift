@@ -1,3 +1,4 @@
+#if Tools
 public import ZooKeeper
 
 extension TestServer {
@@ -13,3 +14,4 @@ extension TestServer {
         try await client.expireSession()
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// The environment variables that the test kit reads.
@@ -13,3 +14,4 @@ enum EnvironmentVariables {
         return values
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 
 /// The address 127.0.0.1 with a port, in the form that socket functions take.
@@ -18,3 +19,4 @@ struct LoopbackAddress {
         }
     }
 }
+#endif

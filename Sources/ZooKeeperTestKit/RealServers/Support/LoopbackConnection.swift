@@ -1,3 +1,4 @@
+#if Tools
 import ZooKeeper
 import Glibc
 
@@ -75,3 +76,4 @@ final class LoopbackConnection: Sendable {
         String(cString: strerror(number))
     }
 }
+#endif

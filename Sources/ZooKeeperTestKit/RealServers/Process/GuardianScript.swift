@@ -1,3 +1,4 @@
+#if Tools
 /// The scripts that a ``Guardian`` runs. `$1` is the directory that it guards.
 enum GuardianScript {
     /// Creates the directory, prints `ready`, waits for end-of-file on standard input, and then cleans up.
@@ -45,3 +46,4 @@ enum GuardianScript {
         done
         """
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 /// An ensemble of real ZooKeeper servers for tests. Each server runs as a child process with its own directory.
 ///
 /// ```swift
@@ -164,3 +165,4 @@ public final class TestEnsemble: Sendable {
         if let error = errors.first { throw error }
     }
 }
+#endif

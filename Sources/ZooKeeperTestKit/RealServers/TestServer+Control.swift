@@ -1,3 +1,4 @@
+#if Tools
 import Locking
 import Subprocess
 import ZooKeeper
@@ -125,3 +126,4 @@ extension TestServer {
         TestKitError(.notRunning, "Cannot \(operation) \(name): it is not running.", logTail: logTail)
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 /// A server or ensemble whose lifetime is limited to a closure.
 protocol Scoped: AnyObject, Sendable {
     /// Starts every server that is not running, and returns once they are serving requests.
@@ -50,3 +51,4 @@ extension Scoped {
         return result
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 import Locking
 import ZooKeeper
 
@@ -116,3 +117,4 @@ public final class TestServer: Sendable {
         return try await ServerProcess.launch(command, files: files)
     }
 }
+#endif

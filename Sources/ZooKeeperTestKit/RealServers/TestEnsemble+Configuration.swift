@@ -1,3 +1,4 @@
+#if Tools
 extension TestEnsemble {
     /// The settings of a test ensemble. Every property has a default that suits most tests.
     public struct Configuration: Sendable {
@@ -45,3 +46,4 @@ extension TestEnsemble {
         }
     }
 }
+#endif

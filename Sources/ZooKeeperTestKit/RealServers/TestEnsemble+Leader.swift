@@ -1,3 +1,4 @@
+#if Tools
 extension TestEnsemble {
     /// Waits until exactly one member is the leader and forms a quorum with its followers, and returns that member.
     ///
@@ -53,3 +54,4 @@ extension TestEnsemble {
         return members.enumerated().map { ($1, modes[$0]) }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 /// The address at which the other members of an ensemble reach one member.
 package struct QuorumAddress: Sendable, Equatable, CustomStringConvertible {
     /// The port that followers use to connect to the leader.
@@ -61,3 +62,4 @@ struct QuorumMembership: Sendable, Equatable {
     /// The settings that the member needs in addition to those of a standalone server.
     let settings: [String: String]
 }
+#endif

@@ -1,3 +1,4 @@
+#if Tools
 extension TestServer {
     /// Sends a ZooKeeper four-letter command, such as `srvr`, `mntr`, `wchs`, `dump` or `cons`, and returns the
     /// response.
@@ -70,3 +71,4 @@ extension TestServer {
         return TestKitError(.exitedEarly, "\(name) exited before it was ready (\(status)).", logTail: tail)
     }
 }
+#endif

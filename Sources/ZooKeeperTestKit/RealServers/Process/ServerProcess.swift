@@ -1,3 +1,4 @@
+#if Tools
 import Glibc
 import Locking
 import Subprocess
@@ -114,3 +115,4 @@ final class ServerProcess: Sendable {
         }
     }
 }
+#endif
