@@ -11,6 +11,9 @@ let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
 let isPortable = true
 #endif
 
+/// Whether to build the slow tests with real servers. Without them, `swift test` takes about a minute.
+let includesAllTests = Context.environment["ZOOKEEPER_LOCKS_TESTS"] == "all"
+
 /// Returns `elements`, or an empty array in the portable build.
 func linuxOnly<Element>(_ elements: [Element]) -> [Element] { isPortable ? [] : elements }
 
@@ -241,8 +244,15 @@ if !isPortable {
                 "Locking", "ProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit", "ZooKeeperLocks",
                 "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
             ],
+            // Everything but `Smoke` and `Support`.
+            exclude: includesAllTests ? [] : ["Client", "Examples", "Locks", "Recipes", "TestKit", "Zklock"],
             swiftSettings: baseSettings
         ),
+    ]
+}
+
+if !isPortable && includesAllTests {
+    package.targets += [
         // Fault-injection tests with real servers.
         .testTarget(
             name: "FaultTests",
