@@ -45,7 +45,7 @@ public struct JSONLine: Sendable {
             case "\n": text += "\\n"
             // Escape terminal control characters even where JSON allows them, because this output is also read in
             // terminals.
-            case _ where scalar.steersTerminals:
+            case _ where scalar.isTerminalControl:
                 for unit in Character(scalar).utf16 {
                     let hex = String(unit, radix: 16)
                     text += "\\u" + String(repeating: "0", count: 4 - hex.count) + hex

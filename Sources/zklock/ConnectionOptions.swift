@@ -28,7 +28,7 @@ struct ConnectionOptions: ParsableArguments {
     var authFile: String?
 
     /// Longer than the library's default, because `--kill-after` uses up part of each lease.
-    static let usualSessionTimeout = Duration.seconds(15)
+    static let defaultSessionTimeout = Duration.seconds(15)
     /// The range of session timeouts that the client can request.
     static let sessionTimeouts = Duration.seconds(1)...Duration.seconds(600)
 
@@ -41,7 +41,7 @@ struct ConnectionOptions: ParsableArguments {
     }
 
     /// The servers as a ZooKeeper connect string. Only valid after `validate()` has run.
-    var checkedServers: String { servers ?? Self.defaultServers }
+    var connectString: String { servers ?? Self.defaultServers }
 
     private static let defaultServers = "localhost:2181"
 
@@ -54,8 +54,8 @@ struct ConnectionOptions: ParsableArguments {
     /// - Throws: `ValidationError` if the auth file cannot be read or does not contain a credential.
     func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false) throws -> ZooKeeperClient.Configuration
     {
-        var configuration = ZooKeeperClient.Configuration(servers: checkedServers)
-        configuration.sessionTimeout = self.sessionTimeout ?? sessionTimeout ?? Self.usualSessionTimeout
+        var configuration = ZooKeeperClient.Configuration(servers: connectString)
+        configuration.sessionTimeout = self.sessionTimeout ?? sessionTimeout ?? Self.defaultSessionTimeout
         configuration.connectTimeout = .seconds(10)
         configuration.credentials = try credential().map { [$0] } ?? []
         if isVerbose {
@@ -69,7 +69,7 @@ struct ConnectionOptions: ParsableArguments {
     }
 
     /// Whether an option or environment variable specifies a credential. Reading the credential may still fail.
-    var namesCredential: Bool {
+    var hasCredentialSource: Bool {
         authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
     }
 

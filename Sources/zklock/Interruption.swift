@@ -12,19 +12,19 @@ enum Interruption {
     private static let first = Locked<Int32?>(nil)
 
     /// Installs handlers so that the first signal cancels `task` and a second one terminates zklock immediately.
-    static func cancels(_ task: Task<Void, Never>) {
+    static func cancelOnSignal(_ task: Task<Void, Never>) {
         SignalPipe.catchSignals(signals)
         SignalPipe.forward { number in
             let isFirst = first.withLock { first in
                 defer { first = first ?? number }
                 return first == nil
             }
-            if isFirst { task.cancel() } else { RunEnding(signal: number).carryOut() }
+            if isFirst { task.cancel() } else { RunOutcome(signal: number).terminate() }
         }
     }
 
     /// Terminates zklock according to the signal that it received, if any.
-    static func carryOut() {
-        if let number = first.withLock({ $0 }) { RunEnding(signal: number).carryOut() }
+    static func exitIfSignalled() {
+        if let number = first.withLock({ $0 }) { RunOutcome(signal: number).terminate() }
     }
 }

@@ -16,7 +16,7 @@ final class ProgressLine: Sendable {
     private let isTerminal = Terminal.canRedraw(STDERR_FILENO)
 
     /// Replaces the line, at most five times a second.
-    func tell(_ text: @autoclosure () -> String) {
+    func update(_ text: @autoclosure () -> String) {
         guard isTerminal else { return }
         let isDue = state.withLock { state in
             guard ContinuousClock.now >= state.next else { return false }
@@ -24,7 +24,7 @@ final class ProgressLine: Sendable {
             state.isShown = true
             return true
         }
-        if isDue { write("zklock: \(text())".plain) }
+        if isDue { write("zklock: \(text())".sanitized) }
     }
 
     /// Clears the line.

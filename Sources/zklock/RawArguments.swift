@@ -14,7 +14,7 @@ enum RawArguments {
 
     /// Returns the arguments to pass to ArgumentParser. The command to run is reduced to its name, because parsing time
     /// is quadratic in the number of arguments.
-    static func parsed(_ arguments: [String]) -> [String] {
+    static func argumentsToParse(_ arguments: [String]) -> [String] {
         guard ["run", "elect"].contains(arguments.first), let end = arguments.firstIndex(of: "--") else {
             return arguments
         }

@@ -48,7 +48,7 @@ struct ServerList {
         let hosts = rest[..<root].unicodeScalars.split { $0 == "," || $0 == ";" || $0.isBlank }.map { String($0) }
         text = hosts.joined(separator: ",") + rest[root...].trimmed
         do throws(ZooKeeperError) {
-            try ZooKeeperClient.Configuration(servers: text).check()
+            try ZooKeeperClient.Configuration(servers: text).validate()
         } catch {
             throw ValidationError("\(source): \(error.detail)")
         }

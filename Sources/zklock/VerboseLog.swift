@@ -23,7 +23,7 @@ struct VerboseLog: LogHandler {
             written[text] = now
             return true
         }
-        if shouldPrint { Zklock.complain(text) }
+        if shouldPrint { Zklock.printMessage(text) }
     }
 
     static func text(_ message: String, _ metadata: Logger.Metadata) -> String {

@@ -14,22 +14,22 @@ extension Zklock {
     ///
     /// - Returns: Whether the write succeeded. If it did not, the caller should stop producing output.
     @discardableResult
-    static func show(_ text: String) -> Bool {
+    static func writeOutput(_ text: String) -> Bool {
         guard let code = Terminal.failure(writing: text) else { return true }
         outputError.withLock { $0 = $0 ?? code }
         return false
     }
 
     /// Writes a message to standard error, as one line without control characters.
-    static func complain(_ text: String) {
-        Terminal.write("zklock: \(text.plain)\n", to: STDERR_FILENO)
+    static func printMessage(_ text: String) {
+        Terminal.write("zklock: \(text.sanitized)\n", to: STDERR_FILENO)
     }
 
     /// Exits with 0, or with 125 if a write to standard output failed. A broken pipe is not a failure, because a reader
     /// such as `head` closes the pipe once it has read enough.
     static func finish() -> Never {
         if let code = outputError.withLock({ $0 }), code != EPIPE {
-            complain("cannot write to standard output: \(String(cString: strerror(code)))")
+            printMessage("cannot write to standard output: \(String(cString: strerror(code)))")
             Glibc.exit(ExitStatus.failed.rawValue)
         }
         Glibc.exit(0)
@@ -37,9 +37,9 @@ extension Zklock {
 
     /// Prints the message for `error` and exits with the matching status. ArgumentParser also reports a request for
     /// help as an error.
-    static func end(_ error: any Error) -> Never {
+    static func terminate(with error: any Error) -> Never {
         if error is ZklockError || error is LockError || error is ZooKeeperError {
-            complain("\(error)")
+            printMessage("\(error)")
             Glibc.exit(ExitStatus.failed.rawValue)
         }
         let status = exitCode(for: error)
@@ -48,7 +48,7 @@ extension Zklock {
             if CommandLine.arguments.dropFirst().first?.hasPrefix("--generate-completion-script") == true {
                 text = Completions.withCommands(text)
             }
-            if !text.isEmpty { show(text + "\n") }
+            if !text.isEmpty { writeOutput(text + "\n") }
             finish()
         }
         if !text.isEmpty { Terminal.write(text + "\n", to: STDERR_FILENO) }

@@ -32,12 +32,12 @@ struct Zklock: ParsableCommand {
     )
 
     static func main() {
-        StandardDescriptors.occupyClosed()
+        StandardDescriptors.reserveClosed()
         _ = RawArguments.originalMask
         do {
-            try start(command(for: RawArguments.parsed(Array(CommandLine.arguments.dropFirst()))))
+            try start(command(for: RawArguments.argumentsToParse(Array(CommandLine.arguments.dropFirst()))))
         } catch {
-            end(error)
+            terminate(with: error)
         }
     }
 
@@ -58,11 +58,11 @@ struct Zklock: ParsableCommand {
             try command.run()
             finish()
         }
-        inTasks(command)
+        runAsync(command)
     }
 
-    private static func inTasks(_ command: sending some AsyncParsableCommand) -> Never {
-        inTasks(cleansUp: command is any CleansUp) {
+    private static func runAsync(_ command: sending some AsyncParsableCommand) -> Never {
+        runAsync(cleansUp: command is any CleansUp) {
             var command = command
             try await command.run()
         }
@@ -72,19 +72,19 @@ struct Zklock: ParsableCommand {
     ///
     /// - Parameter cleansUp: Whether a termination signal cancels `body` and waits for it to finish, instead of
     ///   terminating zklock immediately.
-    static func inTasks(cleansUp: Bool = false, _ body: sending @escaping @concurrent () async throws -> Void) -> Never
+    static func runAsync(cleansUp: Bool = false, _ body: sending @escaping @concurrent () async throws -> Void) -> Never
     {
         let task = Task {
             do {
                 try await body()
-                Interruption.carryOut()
+                Interruption.exitIfSignalled()
                 finish()
             } catch {
-                Interruption.carryOut()
-                end(error)
+                Interruption.exitIfSignalled()
+                terminate(with: error)
             }
         }
-        if cleansUp { Interruption.cancels(task) }
+        if cleansUp { Interruption.cancelOnSignal(task) }
         // Park the main thread. `pause` returns whenever a signal is handled, so call it in a loop.
         while true { pause() }
     }

@@ -4,7 +4,7 @@ import Testing
 
 struct HistoryTests {
     @Test func repeatedQueuedEventIsDropped() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.queued(1, 10, at: 0, ahead: 3)
         builder.queued(1, 10, at: 5, ahead: 0)
         builder.queued(1, 11, at: 9, ahead: 2)
@@ -12,7 +12,7 @@ struct HistoryTests {
     }
 
     @Test func onlyFirstAcquisitionAfterKillReportsRecoveryTime() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.acquired(1, 10, at: 0)
         builder.crashed(1, 10, killed: 10, exited: 12)
         builder.acquired(2, 11, at: 40)
@@ -23,7 +23,7 @@ struct HistoryTests {
     }
 
     @Test func eventRoundTripsThroughOneLine() throws {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.turn(3, .max, queued: 0, acquired: 1, released: 2, round: 7)
         builder.crashed(1, 10, killed: 10, exited: 12)
         builder.cancelled(1, 10, at: 3, held: 2)
@@ -36,7 +36,8 @@ struct HistoryTests {
     }
 
     @Test func assignmentRoundTripsThroughArgument() throws {
-        let worker = Worker(number: 1, rounds: 3, hold: .microseconds(1500), patience: .seconds(60), crashRound: 2)
+        let worker = Worker(
+            number: 1, rounds: 3, hold: .microseconds(1500), acquireTimeout: .seconds(60), crashRound: 2)
         let client = WorkerClient(connectString: "[::1]:2181/a b", sessionTimeout: .seconds(3), isQuiet: true)
         let copy = try Assignment(argument: Assignment(worker: worker, client: client, path: "/lock").argument())
         #expect(copy.worker.hold == .microseconds(1500))

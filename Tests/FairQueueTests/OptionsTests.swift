@@ -39,7 +39,7 @@ struct OptionsTests {
                 Issue.record("\(arguments) is not an ensemble")
                 continue
             }
-            #expect(options.chosenServers.ownCount == 3)
+            #expect(options.chosenServers.temporaryCount == 3)
             #expect(options.chosenServers.sessionTimeout > Servers.embedded.sessionTimeout)
             #expect((options.plan.leaderKillTurn != nil) == arguments.contains("--kill-leader"))
         }
@@ -52,7 +52,7 @@ struct OptionsTests {
             Issue.record("not an ensemble that can be partitioned")
             return
         }
-        #expect(options.chosenServers.ownCount == 3)
+        #expect(options.chosenServers.temporaryCount == 3)
         #expect(options.chosenServers.sessionTimeout == .seconds(2))
         // The session must expire before the servers detect the partition.
         let configuration = Partition.configuration

@@ -7,10 +7,10 @@ struct QueueBoardTests {
     private static let plan = Plan(workers: 4, rounds: 2, hold: .milliseconds(100), path: "/demo", crashRound: 1)
     private static let wide = Terminal.Size(columns: 100, rows: 40)
 
-    private func board(_ plan: Plan = Self.plan, _ build: (inout Story) -> Void) -> QueueBoard {
+    private func board(_ plan: Plan = Self.plan, _ build: (inout HistoryBuilder) -> Void) -> QueueBoard {
         var board = QueueBoard(plan)
-        board.apply(.running(Message.Start(instant: Story.start, recoveryBound: .milliseconds(500))))
-        var builder = Story()
+        board.apply(.running(Message.Start(instant: HistoryBuilder.start, recoveryBound: .milliseconds(500))))
+        var builder = HistoryBuilder()
         build(&builder)
         var history = History()
         for event in builder.events {
@@ -26,7 +26,7 @@ struct QueueBoardTests {
         size: Terminal.Size = Self.wide,
         glyphs: Glyphs = .ascii
     ) -> [String] {
-        board.frame(at: Story.instant(time), size: size, glyphs: glyphs).map(\.text)
+        board.frame(at: HistoryBuilder.instant(time), size: size, glyphs: glyphs).map(\.text)
     }
 
     @Test func rowsAreInQueueOrder() {
@@ -69,7 +69,7 @@ struct QueueBoardTests {
     }
 
     @Test func crashIsShownUntilNextAcquisition() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.acquired(1, 10, at: 0)
         builder.queued(2, 20, at: 1)
         builder.crashed(1, 10, killed: 50, exited: 51)
@@ -88,7 +88,7 @@ struct QueueBoardTests {
 
     @Test func leaderFailoverIsShown() {
         let plan = Plan(workers: 2, rounds: 2, hold: .milliseconds(100), path: "/demo", leaderKillTurn: 1)
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.queued(1, 10, at: 0)
         builder.acquired(1, 10, at: 0)
         builder.ensemble(2, at: 50, .leaderKilled)
@@ -99,7 +99,7 @@ struct QueueBoardTests {
         #expect(last(at: 600) == "  x kill -9 of the leader, server 2; queue stalled for 0.5 s")
         builder.ensemble(3, at: 700, .leaderElected)
         #expect(last(at: 800) == "  x kill -9 of the leader, server 2; server 3 is the leader; queue stalled for 0.7 s")
-        builder = Story()
+        builder = HistoryBuilder()
         builder.acquired(1, 10, at: 0)
         builder.ensemble(2, at: 50, .leaderKilled)
         builder.ensemble(3, at: 90, .leaderElected)
@@ -112,14 +112,14 @@ struct QueueBoardTests {
 
     @Test func partitionedHolderIsShown() {
         let plan = Plan(workers: 2, rounds: 2, hold: .milliseconds(100), path: "/demo", partitionRound: 1)
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.queued(1, 10, at: 0)
         builder.acquired(1, 10, at: 0)
         builder.queued(2, 20, at: 1)
         // Apply worker and ensemble events in the order in which they would be received.
         var board = board(plan) { $0 = builder }
-        func receive(_ build: (inout Story) -> Void) {
-            var next = Story()
+        func receive(_ build: (inout HistoryBuilder) -> Void) {
+            var next = HistoryBuilder()
             build(&next)
             for event in next.events { board.apply(History.Entry(event: event)) }
             for event in next.ensembleEvents { board.apply(event) }
@@ -135,7 +135,7 @@ struct QueueBoardTests {
                 == "  x partition: the holder's server 3 isolated for 1.2 s; holder stopped after 1.0 s"
         )
         #expect(text(board, at: 1300).contains("  turns 1x "))
-        receive { $0.gaveAway(2, 1, 10, stopped: 1100, at: 1512) }
+        receive { $0.holderNodeDeleted(2, 1, 10, stopped: 1100, at: 1512) }
         #expect(text(board, at: 1513)[3].hasPrefix("  lock [ ]  <-  queue [2]"))
         #expect(
             text(board, at: 1513).last == "  ok worker 1's session expired 412 ms after the worker stopped"
@@ -168,10 +168,12 @@ struct QueueBoardTests {
             $0.queued(3, 1001, at: 200)
             $0.add(4, at: 400, .failed(String(repeating: "long ", count: 50)))
         }
-        for line in board.frame(at: Story.instant(900), size: .init(columns: columns, rows: 24), glyphs: glyphs) {
+        for line in board.frame(
+            at: HistoryBuilder.instant(900), size: .init(columns: columns, rows: 24), glyphs: glyphs)
+        {
             #expect(line.width < columns)
         }
-        let strip = board.strip(80, glyphs).text
+        let strip = board.turnHistory(80, glyphs).text
         #expect(strip.contains(glyphs.ellipsis) && strip.contains("1" + glyphs.cross))
     }
 
@@ -194,7 +196,7 @@ struct QueueBoardTests {
         board.apply(.connecting)
         #expect(text(board, at: 0).last?.contains("connecting 4 workers") == true)
         let before = text(board, at: 0)
-        board.beat += 1
+        board.spinnerFrame += 1
         #expect(text(board, at: 0) != before)
     }
 

@@ -4,10 +4,10 @@ import ToolArguments
 @testable import fair_queue
 
 struct ReportTests {
-    private let start = Message.Start(instant: Story.start, recoveryBound: .milliseconds(4500))
+    private let start = Message.Start(instant: HistoryBuilder.start, recoveryBound: .milliseconds(4500))
 
-    private func entries(_ build: (inout Story) -> Void) -> [History.Entry] {
-        var builder = Story()
+    private func entries(_ build: (inout HistoryBuilder) -> Void) -> [History.Entry] {
+        var builder = HistoryBuilder()
         build(&builder)
         var history = History()
         return builder.events.compactMap { history.add($0) }
@@ -17,7 +17,7 @@ struct ReportTests {
         let lines = entries {
             $0.queued(1, 10, at: 1, ahead: 2)
             $0.acquired(1, 10, at: 6, waited: 5)
-            $0.add(1, at: 9, .released(Story.place(10), held: .microseconds(2500)))
+            $0.add(1, at: 9, .released(HistoryBuilder.place(10), held: .microseconds(2500)))
             $0.add(2, round: 3, at: 10, .failed("\"no\"\n\u{1}\\"))
         }.compactMap { JSONReport.line($0, start)?.text }
         #expect(
@@ -32,7 +32,9 @@ struct ReportTests {
 
     @Test func crashAsJSON() {
         let lines = entries {
-            $0.add(1, at: 25, .crashed(Story.place(10), held: .milliseconds(24), killed: Story.instant(20)))
+            $0.add(
+                1, at: 25,
+                .crashed(HistoryBuilder.place(10), held: .milliseconds(24), killed: HistoryBuilder.instant(20)))
             $0.acquired(2, 11, at: 50, waited: 1)
         }.compactMap { JSONReport.line($0, start)?.text }
         #expect(
@@ -46,14 +48,14 @@ struct ReportTests {
     }
 
     @Test func summaryAsJSON() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.turn(1, 10, queued: 0, acquired: 6, released: 9)
         builder.turn(2, 11, queued: 1, acquired: 2, released: 7)
         let summary = Summary(
             builder.history,
             of: Plan(workers: 2, rounds: 1),
             recoveryBound: start.recoveryBound,
-            start: Story.start
+            start: HistoryBuilder.start
         )
         #expect(
             JSONReport.line(summary).text
@@ -65,7 +67,7 @@ struct ReportTests {
     }
 
     @Test func ensembleEventsAsJSONAndPlainLines() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.ensemble(2, at: 20, .leaderKilled)
         builder.ensemble(3, at: 450, .leaderElected)
         builder.ensemble(2, at: 1900, .memberRestarted)
@@ -89,7 +91,7 @@ struct ReportTests {
     }
 
     @Test func summaryReportsLeaderKillAndStall() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.turn(1, 10, queued: 0, acquired: 1, released: 9)
         builder.ensemble(2, at: 5, .leaderKilled)
         builder.turn(2, 11, queued: 1, acquired: 409, released: 417)
@@ -97,7 +99,7 @@ struct ReportTests {
             builder.history,
             of: Plan(workers: 2, rounds: 1, hold: .milliseconds(8), leaderKillTurn: 1),
             recoveryBound: start.recoveryBound,
-            start: Story.start
+            start: HistoryBuilder.start
         )
         let json = JSONReport.line(summary).text
         #expect(json.contains(#""ok":true"#) && json.contains(#""leaderKills":1,"pauseMs":400.0"#))
@@ -106,11 +108,11 @@ struct ReportTests {
     }
 
     @Test func partitionedHolderIsReportedWithMargin() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.acquired(1, 10, at: 100)
         builder.ensemble(2, at: 400, .followerCutOff)
         builder.cancelled(1, 10, at: 1000, held: 900)
-        builder.gaveAway(3, 1, 10, stopped: 1000, held: 900, at: 1412)
+        builder.holderNodeDeleted(3, 1, 10, stopped: 1000, held: 900, at: 1412)
         builder.ensemble(2, at: 1420, .partitionHealed)
         let entries = entries { $0 = builder }
         // The line for the cancellation is written later, once the margin is known.
@@ -134,8 +136,8 @@ struct ReportTests {
                 "   1.420  server 2    reconnected to the other servers",
             ]
         )
-        var late = Story()
-        late.gaveAway(3, 1, 10, stopped: 1000, held: 900, at: 950)
+        var late = HistoryBuilder()
+        late.holderNodeDeleted(3, 1, 10, stopped: 1000, held: 900, at: 950)
         #expect(
             late.ensembleEvents.map { PlainReport.line($0, start) }
                 == ["   0.950  server 3    expired the session of worker 1, 50 ms before the worker stopped"]
@@ -143,17 +145,17 @@ struct ReportTests {
     }
 
     @Test func summaryReportsPartitionAndMargin() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.acquired(1, 10, at: 1)
         builder.ensemble(2, at: 5, .followerCutOff)
         builder.cancelled(1, 10, at: 100, held: 99)
-        builder.gaveAway(3, 1, 10, stopped: 100, held: 99, at: 512)
+        builder.holderNodeDeleted(3, 1, 10, stopped: 100, held: 99, at: 512)
         builder.turn(2, 11, queued: 1, acquired: 513, released: 520)
         let summary = Summary(
             builder.history,
             of: Plan(workers: 2, rounds: 1, partitionRound: 1),
             recoveryBound: start.recoveryBound,
-            start: Story.start
+            start: HistoryBuilder.start
         )
         let json = JSONReport.line(summary).text
         #expect(json.contains(#""ok":true"#))
@@ -180,7 +182,7 @@ struct ReportTests {
     }
 
     @Test func summaryTableListsFailedChecks() {
-        var builder = Story()
+        var builder = HistoryBuilder()
         builder.turn(1, 10, queued: 0, acquired: 6, released: 9)
         builder.turn(2, 11, queued: 1, acquired: 2, released: 7)
         func last(interruptedAt interruption: ContinuousClock.Instant? = nil) -> String? {
@@ -188,7 +190,7 @@ struct ReportTests {
                 builder.history,
                 of: Plan(workers: 2, rounds: 1),
                 recoveryBound: start.recoveryBound,
-                start: Story.start,
+                start: HistoryBuilder.start,
                 interruption: interruption
             )
             return SummaryTable.lines(summary, .ascii).last?.text
@@ -196,7 +198,7 @@ struct ReportTests {
         #expect(
             last() == "  x 1 acquisition out of order; 1 overlap between holders; tokens did not increase"
         )
-        #expect(last(interruptedAt: Story.instant(5)) == "  interrupted: x 1 acquisition out of order")
-        #expect(last(interruptedAt: Story.instant(1)) == "  interrupted, no problems so far")
+        #expect(last(interruptedAt: HistoryBuilder.instant(5)) == "  interrupted: x 1 acquisition out of order")
+        #expect(last(interruptedAt: HistoryBuilder.instant(1)) == "  interrupted, no problems so far")
     }
 }

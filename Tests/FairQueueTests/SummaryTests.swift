@@ -7,16 +7,16 @@ struct SummaryTests {
         _ plan: Plan,
         bound: Duration = .milliseconds(100),
         interruptedAt: Int? = nil,
-        _ build: (inout Story) -> Void
+        _ build: (inout HistoryBuilder) -> Void
     ) -> Summary {
-        var builder = Story()
+        var builder = HistoryBuilder()
         build(&builder)
         return Summary(
             builder.history,
             of: plan,
             recoveryBound: bound,
-            start: Story.start,
-            interruption: interruptedAt.map(Story.instant)
+            start: HistoryBuilder.start,
+            interruption: interruptedAt.map(HistoryBuilder.instant)
         )
     }
 
@@ -28,7 +28,7 @@ struct SummaryTests {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 9)
         }
-        #expect(summary.isGood)
+        #expect(summary.passed)
         #expect(summary.acquisitions == 2)
         #expect(summary.median == .milliseconds(1))
         #expect(summary.p99 == .milliseconds(5))
@@ -37,7 +37,7 @@ struct SummaryTests {
     }
 
     @Test func runWithoutAcquisitionsFails() {
-        #expect(summary(two) { _ in }.complaints == ["0 acquisitions instead of 2"])
+        #expect(summary(two) { _ in }.problems == ["0 acquisitions instead of 2"])
     }
 
     @Test func failedWorkerOrLostLeaseFailsRun() {
@@ -45,13 +45,13 @@ struct SummaryTests {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.add(2, at: 6, .failed("no server"))
         }
-        #expect(failed.complaints == ["1 worker failed", "1 acquisition instead of 2"])
+        #expect(failed.problems == ["1 worker failed", "1 acquisition instead of 2"])
         let lost = summary(two) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.acquired(2, 11, at: 6)
-            $0.add(2, at: 7, .lost(Story.place(11), held: .milliseconds(1)))
+            $0.add(2, at: 7, .lost(HistoryBuilder.place(11), held: .milliseconds(1)))
         }
-        #expect(lost.complaints == ["1 lease lost while held"])
+        #expect(lost.problems == ["1 lease lost while held"])
     }
 
     @Test func everyViolatedRuleIsReported() {
@@ -60,7 +60,7 @@ struct SummaryTests {
             $0.turn(2, 11, queued: 1, acquired: 2, released: 7)
         }
         #expect(
-            summary.complaints == [
+            summary.problems == [
                 "1 acquisition out of order", "1 overlap between holders", "tokens did not increase",
             ]
         )
@@ -76,7 +76,7 @@ struct SummaryTests {
         }
         #expect(summary.recovery == .milliseconds(milliseconds))
         #expect(summary.crashes == 1)
-        #expect(summary.isGood == isInTime)
+        #expect(summary.passed == isInTime)
     }
 
     @Test func runFailsIfPlannedCrashDoesNotHappen() {
@@ -84,7 +84,7 @@ struct SummaryTests {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 5)
             $0.turn(2, 11, queued: 1, acquired: 6, released: 9)
         }
-        #expect(summary.complaints == ["no worker crashed"])
+        #expect(summary.problems == ["no worker crashed"])
     }
 
     @Test func runFailsWithoutAcquisitionAfterCrash() {
@@ -92,7 +92,7 @@ struct SummaryTests {
             $0.acquired(1, 10, at: 0)
             $0.crashed(1, 10, killed: 20, exited: 25)
         }
-        #expect(summary.complaints.contains("no worker acquired the lock after the crash"))
+        #expect(summary.problems.contains("no worker acquired the lock after the crash"))
     }
 
     private let leaderKill = Plan(workers: 2, rounds: 1, hold: .milliseconds(10), leaderKillTurn: 1)
@@ -104,10 +104,10 @@ struct SummaryTests {
             $0.ensemble(1, at: 900, .leaderElected)
             $0.turn(2, 11, queued: 1, acquired: 5011, released: 5021)
         }
-        #expect(summary.isGood)
+        #expect(summary.passed)
         #expect(summary.killedLeaders == [3])
         #expect(summary.pause == .seconds(5))
-        #expect(summary.verdict == Judge.Verdict())
+        #expect(summary.verdict == FairnessChecker.Verdict())
     }
 
     @Test func runFailsUnlessLeaderIsKilledAndQueueResumes() {
@@ -115,21 +115,21 @@ struct SummaryTests {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
         }
-        #expect(none.complaints == ["no leader was killed"])
+        #expect(none.problems == ["no leader was killed"])
         #expect(none.pause == nil)
         let late = summary(leaderKill) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
             $0.ensemble(3, at: 23, .leaderKilled)
         }
-        #expect(late.complaints == ["the queue did not resume after the leader was killed"])
+        #expect(late.problems == ["the queue did not resume after the leader was killed"])
         let failed = summary(leaderKill) {
             $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
             $0.ensemble(3, at: 5, .leaderKilled)
             $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
             $0.ensemble(3, at: 30, .memberFailed("no port"))
         }
-        #expect(failed.complaints == ["server 3: no port"])
+        #expect(failed.problems == ["server 3: no port"])
     }
 
     private let partition = Plan(workers: 2, rounds: 1, partitionRound: 1)
@@ -141,17 +141,17 @@ struct SummaryTests {
             $0.acquired(1, 10, at: 1)
             $0.ensemble(3, at: 5, .followerCutOff)
             $0.cancelled(1, 10, at: stopped)
-            if let deletedAt { $0.gaveAway(2, 1, 10, stopped: stopped, at: deletedAt) }
+            if let deletedAt { $0.holderNodeDeleted(2, 1, 10, stopped: stopped, at: deletedAt) }
             $0.turn(2, 11, queued: 1, acquired: 515, released: 520)
         }
     }
 
     @Test func turnCancelledInTimeCountsAsAcquisition() {
         let summary = partitionedRun()
-        #expect(summary.isGood)
-        #expect(summary.verdict == Judge.Verdict())
+        #expect(summary.passed)
+        #expect(summary.verdict == FairnessChecker.Verdict())
         #expect(summary.acquisitions == 2)
-        #expect(summary.cutOff == [3])
+        #expect(summary.partitionedMembers == [3])
         #expect(summary.cancelled == 1)
         #expect(summary.losses == 0)
         #expect(summary.margin == .milliseconds(412))
@@ -161,19 +161,19 @@ struct SummaryTests {
     @Test func holderThatStopsTooLateFailsRun() {
         // The holder stops before the next worker acquires the lock, but after its znode was deleted.
         #expect(
-            partitionedRun(stopped: 514).complaints == ["the session expired 2 ms before the holder stopped"]
+            partitionedRun(stopped: 514).problems == ["the session expired 2 ms before the holder stopped"]
         )
-        #expect(partitionedRun(stopped: 512).complaints == ["the session expired 0 s before the holder stopped"])
+        #expect(partitionedRun(stopped: 512).problems == ["the session expired 0 s before the holder stopped"])
     }
 
     @Test func runFailsUnlessPlannedPartitionIsObserved() {
-        #expect(partitionedRun(deletedAt: nil).complaints == ["the leader was not seen to delete the holder's znode"])
-        func finished(_ build: (inout Story) -> Void) -> [String] {
+        #expect(partitionedRun(deletedAt: nil).problems == ["the leader was not seen to delete the holder's znode"])
+        func finished(_ build: (inout HistoryBuilder) -> Void) -> [String] {
             summary(partition) {
                 $0.turn(1, 10, queued: 0, acquired: 1, released: 11)
                 build(&$0)
                 $0.turn(2, 11, queued: 1, acquired: 12, released: 22)
-            }.complaints
+            }.problems
         }
         #expect(finished { _ in } == ["no follower was partitioned"])
         #expect(
@@ -188,7 +188,7 @@ struct SummaryTests {
             $0.turn(2, 11, queued: 1, acquired: 6, released: 7)
         }
         #expect(summary.isInterrupted)
-        #expect(summary.isGood)
+        #expect(summary.passed)
         #expect(summary.acquisitions == 0)
     }
 

@@ -7,14 +7,14 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests batch claims and run-once computations over connections that are slow or lose responses.
-    @Suite(.weighty, .serialized) struct Claims {
+    @Suite(.startsServers, .serialized) struct Claims {
         /// Drops the k-th reply in the k-th claim cycle, until a cycle has fewer than k replies. One of the two claimed
         /// items was left unfinished by a previous owner.
-        @Test(.allowsForLateness(of: .milliseconds(50)))
+        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
         func `Dropping any reply in a claim cycle neither leaks znodes nor miscounts attempts`() async throws {
-            try await TestServer.withPatience { server, direct in
+            try await TestServer.withLongSessions { server, direct in
                 try await FaultProxy.with(to: server) { proxy in
-                    try await ZooKeeperClient.with(direct.to(proxy.connectString)) { client in
+                    try await ZooKeeperClient.with(direct.with(servers: proxy.connectString)) { client in
                         try await ZooKeeperClient.with(direct) { direct in
                             let (jobs, others) = (try client.batchClaim("/jobs"), try direct.batchClaim("/jobs"))
                             // Count each opcode separately, because the order of the replies depends on timing.
@@ -45,7 +45,7 @@ extension FaultTests {
 
         private func untilNothingIsLeft(_ client: ZooKeeperClient) async throws {
             for parent in ["claims", "attempts"] {
-                try await untilChildren(of: NodePath("/jobs/\(parent)"), client, count: 0)
+                try await waitForChildren(of: NodePath("/jobs/\(parent)"), client, count: 0)
             }
         }
 
@@ -87,9 +87,9 @@ extension FaultTests {
         }
 
         @Test func `Dropping any reply during a computation does not compute the value twice`() async throws {
-            try await TestServer.withPatience { server, direct in
+            try await TestServer.withLongSessions { server, direct in
                 try await FaultProxy.with(to: server) { proxy in
-                    try await ZooKeeperClient.with(direct.to(proxy.connectString)) { client in
+                    try await ZooKeeperClient.with(direct.with(servers: proxy.connectString)) { client in
                         try await ZooKeeperClient.with(direct) { direct in
                             var lost: [Opcode] = []
                             while true {
@@ -109,7 +109,7 @@ extension FaultTests {
                                 #expect(runs.value == 1)
                                 #expect(try await direct.runOnce("/cache").current() == [number])
                                 try await direct.runOnce("/cache").invalidate()
-                                try await untilChildren(of: NodePath("/cache/lock"), direct, count: 0)
+                                try await waitForChildren(of: NodePath("/cache/lock"), direct, count: 0)
                                 guard let dropped = drop.current else { break }
                                 lost.append(dropped.opcode)
                                 try #require(lost.count < 50)
@@ -185,7 +185,9 @@ extension FaultTests {
 
         /// With a round trip of 0.5 s, claiming 50 items sequentially would take 25 s. The CPU time for 50 items is
         /// negligible by comparison.
-        @Test(.allowsForLateness(of: .milliseconds(10))) func `Fifty items take about one round trip`() async throws {
+        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(10))) func `Fifty items take about one round trip`()
+            async throws
+        {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
                     try await ZooKeeperClient.with(.quiet(proxy.connectString)) { client in

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests each fault that the proxy can inject between a real client and a real server.
-    @Suite(.patient, .serialized) struct ClientProxy {
+    @Suite(.startsIdleServers, .serialized) struct ClientProxy {
         /// Runs `body` with a server, a proxy in front of it, a client that goes through the proxy and one that does not.
         private func withClients(
             sessionTimeout: Duration = .seconds(6),

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests requests that the server executes but whose responses never reach the client.
-    @Suite(.weighty, .serialized) struct DroppedReplies {
+    @Suite(.startsServers, .serialized) struct DroppedReplies {
         @Test func `A create whose reply is dropped reports an unknown outcome but takes effect`() async throws {
             try await TestServer.with { server in
                 try await server.withFirstConnection(.quiet(server.connectString)) { proxy, client in

@@ -14,7 +14,7 @@ extension TestServer {
     ) async throws {
         for _ in 1...5 {
             let isDone = try await FaultProxy.with(to: self) { proxy in
-                try await ZooKeeperClient.with(configuration.to(proxy.connectString)) { client in
+                try await ZooKeeperClient.with(configuration.with(servers: proxy.connectString)) { client in
                     guard proxy.counters.connections == 1 else { return false }
                     try await body(proxy, client)
                     return true

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Kills the leader of a real ensemble during batch claims and run-once computations.
-    @Suite(.weighty, .serialized) struct LeaderKills {
+    @Suite(.startsServers, .serialized) struct LeaderKills {
         /// A fenced store that rejects a token lower than the highest it has seen for an item, and counts how many
         /// times each item was finished.
         private actor Store {
@@ -33,7 +33,7 @@ extension FaultTests {
         @Test func `Each item is finished once even if the leader is killed`() async throws {
             try await TestEnsemble.with { ensemble in
                 let store = Store()
-                var configuration = ZooKeeperClient.Configuration.brief(ensemble.connectString)
+                var configuration = ZooKeeperClient.Configuration.toleratingRestarts(ensemble.connectString)
                 configuration.requestTimeout = .seconds(20)
                 let settings = configuration
                 let failures = Counter()
@@ -97,7 +97,7 @@ extension FaultTests {
 
         @Test func `One result is computed even if the leader is killed`() async throws {
             try await TestEnsemble.with { ensemble in
-                let configuration = ZooKeeperClient.Configuration.brief(ensemble.connectString)
+                let configuration = ZooKeeperClient.Configuration.toleratingRestarts(ensemble.connectString)
                 let runs = Counter()
                 let results = Recorder<[UInt8]>()
                 try await withThrowingTaskGroup { group in

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests leases under faults. A holder's lease must end before the lock is granted to another client.
-    @Suite(.weighty, .serialized, .allowsForLateness(of: .milliseconds(50))) struct Leases {
+    @Suite(.startsServers, .serialized, .toleratesSchedulingDelay(upTo: .milliseconds(50))) struct Leases {
         /// Runs `body` with an ensemble in which a partitioned follower keeps responding to reads and pings for 10 s.
         private func withLongSyncLimit<R: Sendable>(
             _ body: (PartitionableEnsemble, _ leader: TestServer, _ follower: TestServer) async throws -> R
@@ -39,7 +39,7 @@ extension FaultTests {
                             granted.add()
                             return lease
                         }
-                        try await untilChildren(of: lock.path, observer, count: 2)
+                        try await waitForChildren(of: lock.path, observer, count: 2)
                         // Wait until heartbeats have confirmed the waiter's lease.
                         try await Task.sleep(for: timeout)
                         // The follower sends the watch event for the release, but the proxy delays it until the lease
@@ -84,7 +84,7 @@ extension FaultTests {
         }
 
         // After the outage, the rest of the tolerance must cover the reconnect and its first heartbeat.
-        @Test(.allowsForLateness(of: .milliseconds(50)))
+        @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
         func `A lease survives and reports a disconnect within the tolerance`() async throws {
             try await TestServer.with { server in
                 try await FaultProxy.with(to: server) { proxy in
@@ -167,7 +167,7 @@ extension FaultTests {
                                 inside.add(-1)
                             }
                         }
-                        try await untilChildren(of: lock.path, clients[0], count: rank + 1)
+                        try await waitForChildren(of: lock.path, clients[0], count: rank + 1)
                     }
                     try await ensemble.leader().kill()
                     // A new leader must have been elected by the time this returns, or the lease would have expired.
@@ -230,7 +230,7 @@ extension FaultTests {
                         #expect(order.all == order.all.sorted())
                         // Znodes that were released while disconnected are deleted in the background, so keep the
                         // clients open.
-                        try await expectNobodyLeft(at: NodePath("/lock"), observer)
+                        try await expectNoChildren(at: NodePath("/lock"), observer)
                         for client in clients { await client.close() }
                     }
                 }

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Runs a lock under injected faults and verifies the recorded history.
-    @Suite(.weighty, .serialized) struct LockRuns {
+    @Suite(.startsServers, .serialized) struct LockRuns {
         @Test(.enabled(if: !Sanitizer.isOn, "with a sanitizer, connections are cut before they are established"))
         func `All invariants hold when connections are cut every 200 ms`() async throws {
             let (workers, rounds) = (8, 8)

@@ -7,14 +7,14 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests network faults between the members of an ensemble.
-    @Suite(.weighty, .serialized) struct Partitions {
+    @Suite(.startsServers, .serialized) struct Partitions {
         @Test func `All traffic between members goes through the proxies`() async throws {
             // Repeat the test, because which member initiates each connection varies from run to run.
             for _ in 1...3 {
                 try await PartitionableEnsemble.with { partitionable in
                     // Expect one connection per pair of members. A majority starts serving before the last one is
                     // established.
-                    try await within(.seconds(10)) { await partitionable.untilElectionConnections(3) }
+                    try await within(.seconds(10)) { await partitionable.waitForElectionConnections(3) }
                 }
             }
         }

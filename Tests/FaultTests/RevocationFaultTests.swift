@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 extension FaultTests {
     /// Tests revoking and breaking locks over unreliable connections.
-    @Suite(.weighty, .serialized) struct Revocations {
+    @Suite(.startsServers, .serialized) struct Revocations {
         /// Runs `body` with a proxy, a client that connects through it, and a client that connects directly.
         private func withClients(
             _ body: (FaultProxy, _ proxied: ZooKeeperClient, _ direct: ZooKeeperClient) async throws -> Void

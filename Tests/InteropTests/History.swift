@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// The grants of a pairing, parsed from the log file that all its workers appended to.
 struct History {
     struct Grant {
-        var isAlone: Bool
+        var isExclusive: Bool
         var worker: Int
         var node: String
         /// The znode's sequence number, or `nil` if the worker has no znode of its own.
@@ -37,7 +37,7 @@ struct History {
                 open[key] = grants.count
                 grants.append(
                     Grant(
-                        isAlone: fields[1] == "alone", worker: worker, node: fields[3],
+                        isExclusive: fields[1] == "alone", worker: worker, node: fields[3],
                         sequence: Int32(fields[3].suffix(10)),
                         token: fields.count == 5 ? FencingToken(fields[4]) : nil, begin: number))
             case ("end", 6):
@@ -55,13 +55,13 @@ struct History {
     func count(of worker: Int) -> Int { grants.count { $0.worker == worker } }
 
     /// The expected final value of the counter.
-    var updates: Int { grants.count { $0.isAlone } }
+    var updates: Int { grants.count { $0.isExclusive } }
 
     /// The number of pairs of conflicting grants that overlapped.
-    var overlaps: Int { count { $0.isAlone || $1.isAlone } }
+    var overlaps: Int { count { $0.isExclusive || $1.isExclusive } }
 
     /// The number of pairs of read grants that overlapped and belonged to different workers.
-    var meetings: Int { count { !$0.isAlone && !$1.isAlone && $0.worker != $1.worker } }
+    var readerOverlaps: Int { count { !$0.isExclusive && !$1.isExclusive && $0.worker != $1.worker } }
 
     /// Counts the pairs of overlapping grants that satisfy `isCounted`.
     private func count(where isCounted: (Grant, Grant) -> Bool) -> Int {
@@ -83,9 +83,9 @@ struct History {
             guard let sequence = grant.sequence else { return true }
             defer {
                 largest = max(largest, sequence)
-                if grant.isAlone { largestAlone = max(largestAlone, sequence) }
+                if grant.isExclusive { largestAlone = max(largestAlone, sequence) }
             }
-            return sequence < (grant.isAlone ? largest : largestAlone)
+            return sequence < (grant.isExclusive ? largest : largestAlone)
         }
     }
 
@@ -97,16 +97,16 @@ struct History {
             guard let token = grant.token else { return true }
             defer {
                 largest = max(largest, token)
-                if grant.isAlone { largestAlone = max(largestAlone, token) }
+                if grant.isExclusive { largestAlone = max(largestAlone, token) }
             }
             // A writer keeps its token when it downgrades.
-            return grant.isAlone ? token <= largest : token < largestAlone
+            return grant.isExclusive ? token <= largest : token < largestAlone
         }
     }
 
     /// Readers that saw the counter change.
-    var disturbedReaders: Int { grants.count { !$0.isAlone && $0.from != $0.to } }
+    var inconsistentReads: Int { grants.count { !$0.isExclusive && $0.from != $0.to } }
 
     /// The number of times that the lock passed from one worker to another.
-    var changes: Int { zip(grants, grants.dropFirst()).count { $0.worker != $1.worker } }
+    var handovers: Int { zip(grants, grants.dropFirst()).count { $0.worker != $1.worker } }
 }

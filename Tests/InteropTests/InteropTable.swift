@@ -16,7 +16,7 @@ enum InteropTable {
     private static let document = Programs.interop + "/README.md"
 
     /// Whether to regenerate the table in the README.
-    static var isWritten: Bool { getenv("INTEROP_TABLE").map { String(cString: $0) } == "write" }
+    static var shouldRegenerate: Bool { getenv("INTEROP_TABLE").map { String(cString: $0) } == "write" }
 
     static func add(_ pairing: Pairing, _ result: PairingRun.Result) {
         let cells: [String]
@@ -24,12 +24,12 @@ enum InteropTable {
             let history = result.history
             let grants = pairing.workers.indices.map { "\(history.count(of: $0))" }.joined(separator: " + ")
             cells = [
-                result.isSound ? "yes" : "no", grants, "\(history.updates - result.counter) of \(history.updates)",
+                result.isCorrect ? "yes" : "no", grants, "\(history.updates - result.counter) of \(history.updates)",
                 history.outOfOrder == 0 ? "yes" : "\(history.outOfOrder) not",
-                "\(history.changes)", pairing.readers > 1 ? "\(history.meetings)" : "–",
+                "\(history.handovers)", pairing.readers > 1 ? "\(history.readerOverlaps)" : "–",
             ]
         } else {
-            cells = [result.answer == .waited ? "yes" : "no", pairing.expectation.reason, result.answer?.text ?? ""]
+            cells = [result.outcome == .waited ? "yes" : "no", pairing.expectation.reason, result.outcome?.text ?? ""]
         }
         rows.append(Row(pairing: pairing, cells: cells))
     }
@@ -40,7 +40,7 @@ enum InteropTable {
         guard rows.count == Pairing.all.count else { return }
         let text = markdown(rows)
         print(text)
-        guard isWritten else { return }
+        guard shouldRegenerate else { return }
         let old = try contents()
         let range = try tableRange(in: old)
         try Data((old[..<range.lowerBound] + text + old[range.upperBound...]).utf8).write(to: URL(filePath: document))
@@ -94,7 +94,7 @@ extension Pairing.Expectation {
     }
 }
 
-extension PairingRun.Answer {
+extension PairingRun.Outcome {
     fileprivate var text: String {
         switch self {
         case .granted: "the second acquired the lock while the first held it"

@@ -10,11 +10,11 @@ extension InteropTests {
         let result = try await run.run(contenders: 1, cycles: 1, hold: "-") { workerGroup, client in
             let lock = try DistributedLock(run.path, client: client)
             try await workerGroup.await("ready", of: [0])
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             try await workerGroup.await("holding", of: [0])
             let holder = try await lock.revoke(reason: "deploying")
             #expect(holder?.naming == .curator)
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             // The worker finishes only after it has received the revocation request.
             try await workerGroup.await("done", of: [0])
             return nil
@@ -28,7 +28,7 @@ extension InteropTests {
             let lease = try await DistributedLock(run.path, client: client).acquire()
             let events = lease.events
             try await workerGroup.await("ready", of: [0])
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             #expect(await first(of: events) { $0 == .revocationRequested(RevocationRequest()) } != nil)
             try await workerGroup.await("done", of: [0])
             await lease.release()
@@ -43,14 +43,14 @@ extension InteropTests {
         _ = try await run.run(contenders: 1, cycles: 1, hold: "-") { workerGroup, client in
             let lock = try DistributedLock(run.path, client: client)
             try await workerGroup.await("ready", of: [0])
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             try await workerGroup.await("holding", of: [0])
             let holder = try #require(try await client.queue(of: run.path).holder)
             let before = try await client.get(holder.node).stat
             let error = await #expect(throws: LockError.self) { try await lock.revoke() }
             if case .notRevocable? = error {} else { Issue.record("\(worker.title): \(error as Any)") }
             #expect(try await client.get(holder.node).stat == before)
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             try await workerGroup.await("done", of: [0])
             return nil
         }

@@ -11,7 +11,7 @@ import ZooKeeperLocks
 /// and `INTEROP_CYCLES` sets the number of cycles per contender.
 @Suite(
     .enabled("requires the other libraries; the output says what is missing") { try await Programs.areInstalled() },
-    InteropServer(preparation: Programs.requireBuilt, conclusion: InteropTable.finish), .weighty, .serialized)
+    InteropServer(preparation: Programs.requireBuilt, conclusion: InteropTable.finish), .startsServers, .serialized)
 struct InteropTests {
     private static let contenders = number("INTEROP_CONTENDERS") ?? 4
     private static let cycles = number("INTEROP_CYCLES") ?? 30
@@ -32,15 +32,15 @@ struct InteropTests {
         }
         #expect(result.counter == history.updates, "lost updates")
         #expect(history.overlaps == 0)
-        #expect(history.disturbedReaders == 0)
+        #expect(history.inconsistentReads == 0)
         #expect(result.leftBehind == [])
         if pairing.hasQueue {
             #expect(history.outOfOrder == 0)
             // Check that the programs really contended: a FIFO queue passes the lock back and forth between them.
-            #expect(history.changes >= history.grants.count / (2 * contenders) - 1)
+            #expect(history.handovers >= history.grants.count / (2 * contenders) - 1)
         }
         // With only a few cycles, the readers may never overlap.
-        if pairing.readers > 1, cycles >= 10 { #expect(history.meetings > 0) }
+        if pairing.readers > 1, cycles >= 10 { #expect(history.readerOverlaps > 0) }
         return result
     }
 
@@ -48,14 +48,14 @@ struct InteropTests {
     @Test(arguments: Pairing.all.filter { $0.expectation != .works })
     func incompatiblePairingOverlapsOrFails(_ pairing: Pairing) async throws {
         let result = try await PairingRun(pairing).probe()
-        switch (pairing.expectation, result.answer) {
+        switch (pairing.expectation, result.outcome) {
         case (.overlaps, .granted): #expect(result.history.overlaps == 1)
         case (.fails, .failed): break
         case (.overlaps(because: Pairing.unsafeDowngrade), .waited) where getenv("ZOOKEEPER_CLASSPATH") != nil:
             print("\(pairing.title): the second waited, using the Curator version in ZOOKEEPER_CLASSPATH")
         default:
             Issue.record(
-                "\(pairing.title): expected \(pairing.expectation), but got \(String(describing: result.answer))")
+                "\(pairing.title): expected \(pairing.expectation), but got \(String(describing: result.outcome))")
         }
         InteropTable.add(pairing, result)
     }
@@ -72,7 +72,7 @@ struct InteropTests {
 
 @Suite struct InteropTableTests {
     /// If this test fails, regenerate the table with `INTEROP_TABLE=write swift test --filter InteropTests`.
-    @Test(.disabled(if: InteropTable.isWritten, "the table is being regenerated"))
+    @Test(.disabled(if: InteropTable.shouldRegenerate, "the table is being regenerated"))
     func readmeListsAllTestedPairings() throws {
         #expect(try InteropTable.documented() == InteropTable.known)
     }

@@ -13,15 +13,15 @@ struct PairingRun {
         var leftBehind: [String]
         /// Whether no update was lost, no grant overlapped a writer, all grants were in order and no znode was left
         /// behind.
-        var isSound: Bool {
+        var isCorrect: Bool {
             counter == history.updates && history.overlaps == 0 && history.outOfOrder == 0
-                && history.disturbedReaders == 0 && leftBehind.isEmpty
+                && history.inconsistentReads == 0 && leftBehind.isEmpty
         }
         /// The outcome for the worker that requested the lock while another worker held it.
-        var answer: Answer?
+        var outcome: Outcome?
     }
 
-    enum Answer: Equatable, Sendable {
+    enum Outcome: Equatable, Sendable {
         case granted
         case failed(String)
         case waited
@@ -50,9 +50,9 @@ struct PairingRun {
             try await workerGroup.await("ready", of: workers)
             // Workers start at different speeds, so hold the lock until all their contenders have queued.
             let gate = try await pairing.workers[0].hold(path, client)
-            for worker in workers { workerGroup.tell(worker) }
+            for worker in workers { workerGroup.resume(worker) }
             if let gate {
-                try await untilChildren(of: gate.path, client, count: 1 + workers.count * contenders)
+                try await waitForChildren(of: gate.path, client, count: 1 + workers.count * contenders)
                 await gate.release()
             }
             try await workerGroup.await("done", of: workers)
@@ -65,21 +65,21 @@ struct PairingRun {
         try await run(contenders: 1, cycles: 1, hold: "-") { workerGroup, client in
             var isHolding = true
             try await workerGroup.await("ready", of: [0, 1])
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             try await workerGroup.await("holding", of: [0])
-            workerGroup.tell(1)
+            workerGroup.resume(1)
             if pairing.workers[0].recipe == .downgrade {
                 // The first worker downgrades once the second has queued.
-                try await untilChildren(of: path, client, count: 2)
-                workerGroup.tell(0)
+                try await waitForChildren(of: path, client, count: 2)
+                workerGroup.resume(0)
                 isHolding = false
             }
             let answer = try await workerGroup.answer(of: 1, whileHolding: &isHolding, within: Self.waitingThreshold)
             var busy: Set = [0]
-            workerGroup.tell(0)
+            workerGroup.resume(0)
             if !answer.isFailure {
                 busy.insert(1)
-                workerGroup.tell(1)
+                workerGroup.resume(1)
             }
             try await workerGroup.await("done", of: busy, passing: "holding")
             return answer
@@ -89,7 +89,7 @@ struct PairingRun {
     /// Starts the processes and runs `body` before any of them has been resumed.
     func run(
         contenders: Int, cycles: Int, hold: String,
-        _ body: @escaping @Sendable (inout Crew, ZooKeeperClient) async throws -> Answer?
+        _ body: @escaping @Sendable (inout WorkerGroup, ZooKeeperClient) async throws -> Outcome?
     ) async throws -> Result {
         let (root, path) = (root, path)
         return try await InteropServer.withClient { server, client in
@@ -107,7 +107,7 @@ struct PairingRun {
                     + ["\(contenders)", "\(cycles)", hold, worker.recipe.rawValue] + (worker.naming.map { [$0] } ?? [])
             }
             let (answer, leftBehind) = try await within(limit) {
-                try await Crew.with(commands) { workerGroup in
+                try await WorkerGroup.with(commands) { workerGroup in
                     let answer = try await body(&workerGroup, client)
                     // Poll, because a release waits only one second for the server's response, and Curator's selector
                     // does not wait at all.
@@ -121,7 +121,7 @@ struct PairingRun {
             return Result(
                 history: try History(
                     String(decoding: try Data(contentsOf: URL(filePath: eventLog)), as: UTF8.self)),
-                counter: Int(text) ?? -1, leftBehind: leftBehind, answer: answer)
+                counter: Int(text) ?? -1, leftBehind: leftBehind, outcome: answer)
         }
     }
 }
@@ -158,18 +158,18 @@ extension ZooKeeperClient {
     }
 }
 
-extension PairingRun.Answer {
+extension PairingRun.Outcome {
     fileprivate var isFailure: Bool {
         if case .failed = self { true } else { false }
     }
 }
 
-extension Crew {
+extension WorkerGroup {
     /// Returns the outcome of a worker's request for the lock, once the first worker holds it.
     fileprivate mutating func answer(
         of worker: Int, whileHolding isHolding: inout Bool, within limit: Duration
-    ) async throws -> PairingRun.Answer {
-        var answer: PairingRun.Answer?
+    ) async throws -> PairingRun.Outcome {
+        var answer: PairingRun.Outcome?
         while true {
             if isHolding, let answer { return answer }
             guard let next = try await next(within: limit) else {

@@ -42,7 +42,7 @@ enum Programs {
 
     /// Returns whether release 0.1.0 is available. A checkout without Git history cannot build it, so the tests are
     /// skipped even in CI.
-    static func isReleasedThere() async throws -> Bool {
+    static func isReleaseAvailable() async throws -> Bool {
         guard case .notInstalled(let reason) = try await released.value else { return true }
         print("Skipping the rolling update tests: \(reason)", terminator: "")
         return false

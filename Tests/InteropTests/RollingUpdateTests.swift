@@ -5,9 +5,9 @@ import ZooKeeper
 /// Simulates a rolling update by running release 0.1.0 and the current code concurrently on one lock path.
 @Suite(
     .enabled("requires release 0.1.0; the output prints why it is unavailable") {
-        try await Programs.isReleasedThere()
+        try await Programs.isReleaseAvailable()
     },
-    InteropServer(preparation: Programs.requireReleased), .weighty, .serialized)
+    InteropServer(preparation: Programs.requireReleased), .startsServers, .serialized)
 struct RollingUpdateTests {
     private static let pairings = [
         Worker.lock(.curator), .readWriteLock(.curator), .downgrading, .semaphore, .multiLock, .stripedLock, .election,
@@ -20,7 +20,7 @@ struct RollingUpdateTests {
     func bothVersionsShareOneQueue(_ pairing: Pairing) async throws {
         let history = try await InteropTests.expectEveryUpdate(of: pairing).history
         #expect(history.staleTokens == 0)
-        print("\(pairing.title): \(history.grants.count) grants, \(history.changes) handovers between versions")
+        print("\(pairing.title): \(history.grants.count) grants, \(history.handovers) handovers between versions")
     }
 
     /// A sequence of steps that the two versions execute alternately.
@@ -82,15 +82,15 @@ struct RollingUpdateTests {
                     + [server.connectString, "/\(scenario.testDescription)-\(turn[0])", step.command, step.text]
             }
             try await within(.seconds(60)) {
-                try await Crew.with(commands) { workerGroup in
+                try await WorkerGroup.with(commands) { workerGroup in
                     try await workerGroup.await("ready", of: steps.indices)
                     for (number, step) in steps.enumerated() {
-                        workerGroup.tell(number)
+                        workerGroup.resume(number)
                         try await workerGroup.await(step.outcome, of: [number])
                     }
                     for (number, step) in steps.enumerated() {
                         guard let finalOutput = step.finalOutput else { continue }
-                        workerGroup.tell(number)
+                        workerGroup.resume(number)
                         try await workerGroup.await(finalOutput, of: [number])
                     }
                 }

@@ -15,130 +15,136 @@ extension SimulationTests {
         }
 
         /// Makes a client use the uncontended fast path after a single uncontended acquisition.
-        static let eager: Vacancy.Rules = {
-            var rules = Vacancy.Rules()
-            rules.patience = 0
+        static let immediateFastPath: UncontendedFastPath.InjectedBugs = {
+            var rules = UncontendedFastPath.InjectedBugs()
+            rules.minimumStreak = 0
             return rules
         }()
 
         static let cases: [Case] = [
             Case(
-                title: "2 clients, 1 lost connection", bounds: .init(clients: [0, 1], breaks: 1, givingUp: 0, lag: 2),
+                title: "2 clients, 1 lost connection",
+                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, lag: 2),
                 isSmall: true),
             Case(
                 title: "2 clients, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 1], breaks: 1, givingUp: 1, lag: 3)),
+                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 3)),
             Case(
                 title: "2 clients, 1 lost connection, 1 session expires",
-                bounds: .init(clients: [0, 1], breaks: 1, expiries: 1, givingUp: 0, lag: 2)),
+                bounds: .init(clients: [0, 1], breaks: 1, expiries: 1, cancellations: 0, lag: 2)),
             Case(
                 title: "2 clients, no parent, 1 removal of the path",
-                bounds: .init(clients: [0, 1], breaks: 0, givingUp: 1, reapings: 1, lag: 3, hasParent: false)),
+                bounds: .init(clients: [0, 1], breaks: 0, cancellations: 1, pathRemovals: 1, lag: 3, hasParent: false)),
             Case(
                 title: "2 clients, 1 node deleted externally, 1 lost connection",
-                bounds: .init(clients: [0, 1], breaks: 1, givingUp: 0, deletions: 1, lag: 2)),
+                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 0, deletions: 1, lag: 2)),
             Case(
                 title: "2 contenders of one session, 1 lost connection, 1 session expires, 1 gives up",
-                bounds: .init(clients: [0, 0], breaks: 1, expiries: 1, givingUp: 1, lag: 3)),
+                bounds: .init(clients: [0, 0], breaks: 1, expiries: 1, cancellations: 1, lag: 3)),
             Case(
                 title: "2 contenders of one session and 1 of another",
-                bounds: .init(clients: [0, 0, 1], breaks: 0, givingUp: 1, lag: 2)),
+                bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 2)),
             Case(
                 title: "3 contenders of one session, 1 lost connection, 1 node deleted externally",
-                bounds: .init(clients: [0, 0, 0], breaks: 1, givingUp: 0, deletions: 1, lag: 1)),
+                bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 0, deletions: 1, lag: 1)),
             Case(
                 title: "3 contenders of one session, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 0, 0], breaks: 1, givingUp: 1, lag: 1)),
+                bounds: .init(clients: [0, 0, 0], breaks: 1, cancellations: 1, lag: 1)),
             Case(
                 title: "a writer that downgrades, and a writer; 1 lost connection",
                 bounds: .init(
-                    clients: [0, 1], breaks: 1, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1)),
+                    clients: [0, 1], breaks: 1, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1)),
             Case(
                 title: "a writer that downgrades, and a writer",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1),
+                    clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
                 isSmall: true),
             Case(
                 title: "a writer that downgrades, and a writer of the same session",
                 bounds: .init(
-                    clients: [0, 0], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1),
+                    clients: [0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1),
                 isSmall: true),
             Case(
                 title: "a writer that downgrades, and a reader; 1 session expires",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, expiries: 1, givingUp: 0, lag: 2, policies: [.write, .read],
+                    clients: [0, 1], breaks: 0, expiries: 1, cancellations: 0, lag: 2, policies: [.write, .read],
                     downgrades: 1)),
             Case(
                 title: "2 writers, of which 1 may downgrade, and 1 reader",
                 bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1, policies: [.write, .write, .read],
+                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .read],
                     downgrades: 1)),
             Case(
                 title: "a semaphore of 1, 2 clients, 1 lost connection, 1 gives up",
                 bounds: .init(
-                    clients: [0, 1], breaks: 1, givingUp: 1, lag: 2,
+                    clients: [0, 1], breaks: 1, cancellations: 1, lag: 2,
                     policies: [.permits(1, of: 1), .permits(1, of: 1)])),
             Case(
                 title: "a semaphore of 2, 3 clients of which 1 requests both permits",
                 bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 2,
+                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 2,
                     policies: [.permits(2, of: 2), .permits(1, of: 2), .permits(1, of: 2)])),
             Case(
                 title: "2 clients, 1 on the fast path, 1 lost connection, 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 1], breaks: 1, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true)),
+                    clients: [0, 1], breaks: 1, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    startsOnFastPath: true)),
             Case(
                 title: "2 clients, 1 on the fast path, 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true),
+                    clients: [0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    startsOnFastPath: true),
                 isSmall: true),
             Case(
                 title: "2 contenders of one session on the fast path, and 1 of another; 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 0, 1], breaks: 0, givingUp: 0, reapings: 1, lag: 2, vacancy: eager, hasJustLeft: true)
+                    clients: [0, 0, 1], breaks: 0, cancellations: 0, pathRemovals: 1, lag: 2,
+                    fastPath: immediateFastPath, startsOnFastPath: true)
             ),
             Case(
                 title:
                     "2 contenders of one session on the fast path; 1 lost connection, 1 gives up",
                 bounds: .init(
-                    clients: [0, 0], breaks: 1, givingUp: 1, reapings: 1, lag: 2, vacancy: eager,
-                    hasJustLeft: true)),
+                    clients: [0, 0], breaks: 1, cancellations: 1, pathRemovals: 1, lag: 2, fastPath: immediateFastPath,
+                    startsOnFastPath: true)),
             Case(
                 title: "2 clients, 1 on the fast path, 1 node deleted externally, 1 removal of the path",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, givingUp: 1, deletions: 1, reapings: 1, lag: 2, vacancy: eager,
-                    hasJustLeft: true)),
+                    clients: [0, 1], breaks: 0, cancellations: 1, deletions: 1, pathRemovals: 1, lag: 2,
+                    fastPath: immediateFastPath,
+                    startsOnFastPath: true)),
             Case(
                 title: "a writer that downgrades, in a session on the fast path, and a writer",
                 bounds: .init(
-                    clients: [0, 0, 1], breaks: 0, givingUp: 0, lag: 1, policies: [.write, .write, .write],
-                    downgrades: 1, vacancy: eager, hasJustLeft: true)),
+                    clients: [0, 0, 1], breaks: 0, cancellations: 0, lag: 1, policies: [.write, .write, .write],
+                    downgrades: 1, fastPath: immediateFastPath, startsOnFastPath: true)),
             Case(
                 title: "2 readers and 1 writer of one session on the fast path",
                 bounds: .init(
-                    clients: [0, 0, 0], breaks: 0, givingUp: 0, lag: 2, policies: [.read, .read, .write],
-                    vacancy: eager, hasJustLeft: true)),
+                    clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 2, policies: [.read, .read, .write],
+                    fastPath: immediateFastPath, startsOnFastPath: true)),
             Case(
                 title: "2 clients with private znodes, 1 lost connection, 1 gives up",
-                bounds: .init(clients: [0, 1], breaks: 1, givingUp: 1, lag: 2, isPrivate: true)),
+                bounds: .init(clients: [0, 1], breaks: 1, cancellations: 1, lag: 2, isPrivate: true)),
             Case(
                 title: "3 clients with private znodes",
-                bounds: .init(clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1, isPrivate: true)),
+                bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1, isPrivate: true)),
             Case(
                 title: "2 contenders of one session and 1 of another with private znodes, 1 gives up",
-                bounds: .init(clients: [0, 0, 1], breaks: 0, givingUp: 1, lag: 1, isPrivate: true)),
+                bounds: .init(clients: [0, 0, 1], breaks: 0, cancellations: 1, lag: 1, isPrivate: true)),
             Case(
                 title: "a writer that downgrades, and a writer, both with private znodes",
                 bounds: .init(
-                    clients: [0, 1], breaks: 0, givingUp: 0, lag: 2, policies: [.write, .write], downgrades: 1,
+                    clients: [0, 1], breaks: 0, cancellations: 0, lag: 2, policies: [.write, .write], downgrades: 1,
                     isPrivate: true),
                 isSmall: true),
             Case(
                 title: "a semaphore of 1, 3 clients with private znodes",
                 bounds: .init(
-                    clients: [0, 1, 2], breaks: 0, givingUp: 0, lag: 1,
+                    clients: [0, 1, 2], breaks: 0, cancellations: 0, lag: 1,
                     policies: [.permits(1, of: 1), .permits(1, of: 1), .permits(1, of: 1)], isPrivate: true)),
-            Case(title: "3 clients, 1 gives up", bounds: .init(clients: [0, 1, 2], breaks: 0, givingUp: 1, lag: 2)),
+            Case(
+                title: "3 clients, 1 gives up", bounds: .init(clients: [0, 1, 2], breaks: 0, cancellations: 1, lag: 2)),
         ]
 
         @Test func noReachableStateViolatesAnInvariant() async {
@@ -154,7 +160,7 @@ extension SimulationTests {
                     "\(outcome.transitions) steps, depth \(outcome.depth), \(ContinuousClock.now - began)",
                     outcome.grantsWithoutList > 0 ? "\(outcome.grantsWithoutList) grants without a listing" : "",
                     outcome.watchesJoined > 0 ? "\(outcome.watchesJoined) watches shared" : "")
-                #expect((outcome.grantsWithoutList > 0) == search.bounds.hasJustLeft)
+                #expect((outcome.grantsWithoutList > 0) == search.bounds.startsOnFastPath)
                 let clients = search.bounds.clients
                 #expect((outcome.watchesJoined > 0) == (Set(clients).count < clients.count))
                 #expect(outcome.isComplete || outcome.violation != nil)
@@ -162,7 +168,7 @@ extension SimulationTests {
                     Issue.record(
                         """
                         \(search.title): \(violation.message)
-                        \(Explorer.trace(search.bounds, .sound, violation.steps))
+                        \(Explorer.trace(search.bounds, .none, violation.steps))
                         """)
                 }
             }
@@ -172,26 +178,26 @@ extension SimulationTests {
 
         /// Injects one bug at a time into the read-write lock and the semaphore. The search must detect each of them.
         @Test func searchDetectsInjectedRecipeBugs() async {
-            var readers = QueueRules.sound
-            readers.readsPastWriters = true
-            var one = QueueRules.sound
-            one.watchesOneHolder = true
-            var silent = QueueRules.sound
-            silent.forgetsPoke = true
+            var readers = InjectedBugs.none
+            readers.letsReadersOvertakeWriters = true
+            var one = InjectedBugs.none
+            one.watchesOnlyLastHolder = true
+            var silent = InjectedBugs.none
+            silent.skipsTouch = true
             let single = QueuePolicy.permits(1, of: 2)
-            let cases: [(title: String, rules: QueueRules, policies: [QueuePolicy])] = [
+            let cases: [(title: String, rules: InjectedBugs, policies: [QueuePolicy])] = [
                 ("reader that ignores a writer ahead", readers, [.write, .read]),
                 ("head of the semaphore that watches only one holder", one, [single, single, single]),
                 ("znode not touched to wake the next waiter", silent, [.permits(2, of: 2), single, single]),
             ]
             for (title, rules, policies) in cases {
                 let bounds = SmallWorld.Bounds(
-                    clients: policies.map { _ in 0 }, breaks: 0, givingUp: 0, lag: 1, policies: policies)
+                    clients: policies.map { _ in 0 }, breaks: 0, cancellations: 0, lag: 1, policies: policies)
                 await expectViolation(title, bounds, rules)
             }
         }
 
-        private func expectViolation(_ title: String, _ bounds: SmallWorld.Bounds, _ rules: QueueRules) async {
+        private func expectViolation(_ title: String, _ bounds: SmallWorld.Bounds, _ rules: InjectedBugs) async {
             let outcome = await Explorer.explore(bounds, rules: rules, limit: 400_000)
             print("\(title): \(outcome.violation?.message ?? "not caught") in \(outcome.states) states")
             #expect(outcome.violation != nil, "\(title)")
@@ -200,8 +206,8 @@ extension SimulationTests {
         /// A client receives no watch events for a znode that it cannot read. A waiter that relies on such a watch
         /// waits indefinitely.
         @Test func searchDetectsRelianceOnWatchOfUnreadableZnode() async {
-            var rules = QueueRules.sound
-            rules.trustsSilence = true
+            var rules = InjectedBugs.none
+            rules.treatsUnreadableNodeAsWatched = true
             let permit = QueuePolicy.permits(1, of: 1)
             var cases: [[QueuePolicy]] = [[.exclusive, .exclusive], [.write, .read]]
             // The first waiter of a semaphore always watches the children, so exposing the bug takes three contenders
@@ -209,7 +215,7 @@ extension SimulationTests {
             if Budget.isFull { cases.append([permit, permit, permit]) }
             for policies in cases {
                 let bounds = SmallWorld.Bounds(
-                    clients: Array(policies.indices), breaks: 0, givingUp: 0, lag: 1, policies: policies,
+                    clients: Array(policies.indices), breaks: 0, cancellations: 0, lag: 1, policies: policies,
                     isPrivate: true)
                 await expectViolation("unreadable znode treated as watched", bounds, rules)
             }
@@ -217,29 +223,31 @@ extension SimulationTests {
 
         /// Removes one precondition of the uncontended fast path at a time. The search must detect each omission.
         @Test func searchDetectsInjectedFastPathBugs() async {
-            var gaps = Self.eager
-            gaps.ignoresGaps = true
-            var parents = Self.eager
-            parents.trustsAnyParent = true
-            var connections = Self.eager
-            connections.outlivesConnections = true
-            var holders = QueueRules.sound
-            holders.takesHoldersForFirst = true
-            func bounds(_ rules: Vacancy.Rules, breaks: Int = 0, reapings: Int = 0) -> SmallWorld.Bounds {
+            var gaps = Self.immediateFastPath
+            gaps.ignoresSequenceGaps = true
+            var parents = Self.immediateFastPath
+            parents.trustsRecreatedParent = true
+            var connections = Self.immediateFastPath
+            connections.trustsStaleWatch = true
+            var holders = InjectedBugs.none
+            holders.assumesEveryHolderIsFirst = true
+            func bounds(_ rules: UncontendedFastPath.InjectedBugs, breaks: Int = 0, reapings: Int = 0)
+                -> SmallWorld.Bounds
+            {
                 SmallWorld.Bounds(
-                    clients: [0, 1], breaks: breaks, givingUp: 0, reapings: reapings, lag: 1, vacancy: rules,
-                    hasJustLeft: true)
+                    clients: [0, 1], breaks: breaks, cancellations: 0, pathRemovals: reapings, lag: 1, fastPath: rules,
+                    startsOnFastPath: true)
             }
-            let cases: [(title: String, rules: QueueRules, bounds: SmallWorld.Bounds)] = [
-                ("another client enqueued in between", .sound, bounds(gaps)),
-                ("parent znode was recreated", .sound, bounds(parents, reapings: 1)),
-                ("watch from the previous connection", .sound, bounds(connections, breaks: 1, reapings: 1)),
+            let cases: [(title: String, rules: InjectedBugs, bounds: SmallWorld.Bounds)] = [
+                ("another client enqueued in between", .none, bounds(gaps)),
+                ("parent znode was recreated", .none, bounds(parents, reapings: 1)),
+                ("watch from the previous connection", .none, bounds(connections, breaks: 1, reapings: 1)),
                 (
                     "reader that shares the lock with other readers",
                     holders,
                     SmallWorld.Bounds(
-                        clients: [0, 0, 0], breaks: 0, givingUp: 0, lag: 1, policies: [.read, .read, .write],
-                        vacancy: Self.eager, hasJustLeft: true)
+                        clients: [0, 0, 0], breaks: 0, cancellations: 0, lag: 1, policies: [.read, .read, .write],
+                        fastPath: Self.immediateFastPath, startsOnFastPath: true)
                 ),
             ]
             for (title, rules, bounds) in cases { await expectViolation(title, bounds, rules) }
@@ -247,23 +255,23 @@ extension SimulationTests {
 
         /// A waiter that shares a watch before the server has set it is never notified if the watch request fails.
         @Test func searchDetectsSharingOfUnconfirmedWatch() async {
-            var bounds = SmallWorld.Bounds(clients: [0, 0, 0], breaks: 0, givingUp: 1, lag: 1)
+            var bounds = SmallWorld.Bounds(clients: [0, 0, 0], breaks: 0, cancellations: 1, lag: 1)
             bounds.joinsWatchesTooEarly = true
-            await expectViolation("watch shared while its request is pending", bounds, .sound)
+            await expectViolation("watch shared while its request is pending", bounds, .none)
         }
 
         /// If a watch event arrives before the confirmation that the watch is set, the machine attributes it to an
         /// earlier watch.
         @Test func searchDetectsEventDeliveredBeforeWatchConfirmation() async {
-            var bounds = SmallWorld.Bounds(clients: [0, 0], breaks: 0, givingUp: 1, lag: 1)
+            var bounds = SmallWorld.Bounds(clients: [0, 0], breaks: 0, cancellations: 1, lag: 1)
             #expect(await Explorer.explore(bounds).violation == nil)
-            bounds.tellsOfWatchesLate = true
-            await expectViolation("event delivered before its watch is confirmed", bounds, .sound)
+            bounds.confirmsWatchesLate = true
+            await expectViolation("event delivered before its watch is confirmed", bounds, .none)
         }
 
         /// Treating clients as interchangeable reduces the number of states without changing the result.
         @Test func interchangeableClientsAreCountedOnce() async {
-            var bounds = SmallWorld.Bounds(clients: [0, 1], breaks: 0, givingUp: 1, lag: 2)
+            var bounds = SmallWorld.Bounds(clients: [0, 1], breaks: 0, cancellations: 1, lag: 2)
             let less = await Explorer.explore(bounds).states
             bounds.isSymmetric = false
             let more = await Explorer.explore(bounds).states

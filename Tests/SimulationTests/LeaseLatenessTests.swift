@@ -26,7 +26,7 @@ extension SimulationTests {
             func setting(seed: UInt64) -> Setting {
                 var setting = Setting.leases(seed: seed)
                 setting.confirmed = isConfirmed
-                setting.chatter = 40
+                setting.backgroundRequestInterval = 40
                 if stalls { setting.shortestPartition = 0 }
                 setting.pingLateness = 0...setting.timeout * pings / 100
                 setting.relayLateness = 0...setting.timeout * relays / 100
@@ -59,7 +59,7 @@ extension SimulationTests {
 
         @Test(arguments: Budget.isFull ? cases : cases.filter(\.runsInDebugBuild))
         func sessionOutlivesLeaseUnderToleratedDelays(lateness: Lateness) async {
-            var runner = Campaign { lateness.setting(seed: $0) }
+            var runner = ScheduleRunner { lateness.setting(seed: $0) }
             runner.stopsAtFirst = false
             let summary = await runner.run(Budget.seeds ?? 1..<(Budget.isFull ? 121 : 2))
             print(

@@ -9,7 +9,7 @@ extension SimulationTests {
         @Test(arguments: Budget.mutation.map { [$0] } ?? Mutation.allCases) func injectedBugIsDetected(
             mutation: Mutation
         ) async {
-            var runner = Campaign(rules: mutation.rules) { mutation.setting(seed: $0) }
+            var runner = ScheduleRunner(injectedBugs: mutation.injectedBugs) { mutation.setting(seed: $0) }
             var summary = await runner.run(Budget.seeds ?? mutation.knownSeed..<mutation.knownSeed + 1)
             if summary.failures.isEmpty, Budget.seeds == nil {
                 // The known seed is out of date because the production code or the schedule generator has changed.
@@ -24,7 +24,7 @@ extension SimulationTests {
                 return
             }
             print("\(mutation.rawValue): seed \(failure.seed): \(failure.violations[0])")
-            runner.rules = Rules()
+            runner.injectedBugs = SimulationBugs()
             let seeds = Budget.isFull ? 1..<51 : failure.seed..<failure.seed + 1
             let control = await runner.run(seeds)
             #expect(

@@ -6,7 +6,7 @@ extension SimulationTests {
     @Suite(.serialized) struct RandomScheduleTests {
         @Test(arguments: Budget.profile.map { [$0] } ?? Profile.allCases)
         func randomSchedulesViolateNoInvariant(profile: Profile) async throws {
-            var runner = Campaign { profile.setting(seed: $0) }
+            var runner = ScheduleRunner { profile.setting(seed: $0) }
             if let seed = Budget.seed {
                 print(await runner.trace(seed: seed))
                 #expect(await runner.run(seed..<seed + 1).failures.isEmpty)
@@ -21,8 +21,8 @@ extension SimulationTests {
             print(
                 "\(profile.rawValue): \(summary.schedules) schedules, \(summary.grants) grants (\(summary.grantsWithoutList) without a listing),",
                 "\(summary.watchesJoined) watches shared, \(summary.sessionsEnded) sessions lost,",
-                summary.beyondPromise > 0
-                    ? "\(summary.beyondPromise) provisional leases that did not survive a stall," : "",
+                summary.outsideGuarantee > 0
+                    ? "\(summary.outsideGuarantee) provisional leases that did not survive a stall," : "",
                 "\(summary.failures.count) violations, \(ContinuousClock.now - start)")
             for failure in summary.failures.prefix(1) {
                 Issue.record(
@@ -33,13 +33,13 @@ extension SimulationTests {
             }
             #expect(summary.grants > summary.schedules)
             // This happens once in thousands of schedules, but even a small sample may contain one.
-            #expect(summary.beyondPromise <= 1 + summary.schedules / 1000)
+            #expect(summary.outsideGuarantee <= 1 + summary.schedules / 1000)
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }
         }
 
         @Test func sameSeedProducesSameTrace() async {
-            let runner = Campaign { Profile.storm.setting(seed: $0) }
+            let runner = ScheduleRunner { Profile.storm.setting(seed: $0) }
             let first = await runner.trace(seed: 3)
             #expect(first.count > 1000)
             #expect(await runner.trace(seed: 3) == first)

@@ -5,4 +5,4 @@ import Testing
 /// derived from a seed or explored exhaustively.
 ///
 /// The tests run serially because each one uses all the threads available to the simulation.
-@Suite(.serialized, .computes) struct SimulationTests {}
+@Suite(.serialized, .cpuBound) struct SimulationTests {}

@@ -8,13 +8,14 @@ extension SimulationTests {
     /// delivered. The exhaustive search always allows it.
     @Suite(.serialized) struct TwinTests {
         static let cases: [SmallWorld.Bounds] = [
-            .init(clients: [0, 1], breaks: 3, expiries: 1, givingUp: 1, deletions: 1, lag: 3),
-            .init(clients: [0, 0, 1], breaks: 2, expiries: 2, givingUp: 1, lag: 3),
-            .init(clients: [0, 1], breaks: 2, expiries: 0, givingUp: 1, reapings: 2, lag: 3, hasParent: false),
+            .init(clients: [0, 1], breaks: 3, expiries: 1, cancellations: 1, deletions: 1, lag: 3),
+            .init(clients: [0, 0, 1], breaks: 2, expiries: 2, cancellations: 1, lag: 3),
             .init(
-                clients: [0, 0, 0, 1], breaks: 2, expiries: 1, givingUp: 1, deletions: 1, reapings: 2, lag: 3,
-                vacancy: ExhaustiveTests.eager, hasJustLeft: true),
-            .init(clients: [0, 1, 2], breaks: 3, expiries: 1, givingUp: 2, deletions: 1, lag: 4),
+                clients: [0, 1], breaks: 2, expiries: 0, cancellations: 1, pathRemovals: 2, lag: 3, hasParent: false),
+            .init(
+                clients: [0, 0, 0, 1], breaks: 2, expiries: 1, cancellations: 1, deletions: 1, pathRemovals: 2, lag: 3,
+                fastPath: ExhaustiveTests.immediateFastPath, startsOnFastPath: true),
+            .init(clients: [0, 1, 2], breaks: 3, expiries: 1, cancellations: 2, deletions: 1, lag: 4),
         ]
 
         @Test(arguments: cases) func smallWorldMatchesEnsembleModel(bounds: SmallWorld.Bounds) async {
@@ -25,7 +26,7 @@ extension SimulationTests {
                 "clients \(bounds.clients): \(runs.count) runs, \(runs.map(\.steps).reduce(0, +)) steps,",
                 "\(runs.map(\.comparisons).reduce(0, +)) responses and events compared,",
                 "\(runs.map(\.grantsWithoutList).reduce(0, +)) grants without a listing")
-            #expect(runs.contains { $0.grantsWithoutList > 0 } == bounds.hasJustLeft)
+            #expect(runs.contains { $0.grantsWithoutList > 0 } == bounds.startsOnFastPath)
             for run in runs { #expect(run.difference == nil, "\(run.difference ?? "")") }
             // Only a few runs should end so early that there is almost nothing to compare.
             #expect(runs.count { $0.comparisons > 5 } > runs.count * 9 / 10)

@@ -12,13 +12,13 @@ extension ZooKeeperClient.Configuration {
 
     /// Returns a configuration for servers that get restarted. Its long request timeout lets requests wait for a slow
     /// restart on a busy machine.
-    package static func brief(_ servers: String) -> Self {
+    package static func toleratingRestarts(_ servers: String) -> Self {
         var configuration = quiet(servers, sessionTimeout: .seconds(9))
         configuration.requestTimeout = .seconds(60)
         return configuration
     }
 
-    package func to(_ servers: String) -> Self {
+    package func with(servers: String) -> Self {
         var configuration = self
         configuration.servers = servers
         return configuration

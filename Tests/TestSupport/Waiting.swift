@@ -11,17 +11,17 @@ package func first<S: AsyncSequence<E, Never> & Sendable, E: Sendable>(
 }
 
 /// Waits until the lock's queue has exactly `count` contenders.
-package func untilChildren(of lock: DistributedLock, count: Int) async throws {
-    try await untilChildren(of: lock.path, lock.client, count: count)
+package func waitForChildren(of lock: DistributedLock, count: Int) async throws {
+    try await waitForChildren(of: lock.path, lock.client, count: count)
 }
 
 /// Waits until the path has exactly `count` children. The path does not have to exist yet.
-package func untilChildren(of path: NodePath, _ client: ZooKeeperClient, count: Int) async throws {
-    try await untilChildren(of: path, client) { $0 == count }
+package func waitForChildren(of path: NodePath, _ client: ZooKeeperClient, count: Int) async throws {
+    try await waitForChildren(of: path, client) { $0 == count }
 }
 
 /// Waits until the path's child count satisfies `isEnough`. A missing path counts as having no children.
-package func untilChildren(
+package func waitForChildren(
     of path: NodePath, _ client: ZooKeeperClient, _ isEnough: (_ count: Int) -> Bool
 ) async throws {
     while true {
@@ -43,13 +43,13 @@ package func untilChildren(
 ///
 /// - Parameter limit: How long to wait. Keep it below the contenders' session timeout, so that session expiry cannot
 ///   hide a leaked znode.
-package func expectNobodyLeft(
+package func expectNoChildren(
     at path: NodePath, _ client: ZooKeeperClient, within limit: Duration = .seconds(6),
     sourceLocation: SourceLocation = #_sourceLocation
 ) async throws {
     do {
-        try await within(limit) { try await untilChildren(of: path, client, count: 0) }
-    } catch is TooLong {
+        try await within(limit) { try await waitForChildren(of: path, client, count: 0) }
+    } catch is TimeLimitExceeded {
         let names = try await client.children(path)
         Issue.record("znodes were left behind: \(names)", sourceLocation: sourceLocation)
     }

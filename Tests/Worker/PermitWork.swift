@@ -5,14 +5,14 @@ import ZooKeeperLocks
 
 /// Runs contenders that repeatedly acquire a permit until the end time.
 struct PermitWork: Work {
-    private let eventLog: Witness
+    private let eventLog: EventLog
     private let permits: Int
     private let contenders: Int
     private let end: Int64
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 3 else { return nil }
-        eventLog = Witness(file)
+        eventLog = EventLog(file)
         (permits, contenders, end) = (numbers[0], numbers[1], Int64(numbers[2]))
     }
 
@@ -40,6 +40,6 @@ struct PermitWork: Work {
 
     /// Appends a line with the time, process ID, contender and event.
     private func record(_ event: String, _ contender: Int) {
-        eventLog.tell("\(ThisProcess.bootTime / 1_000_000) \(getpid()) \(contender) \(event)")
+        eventLog.append("\(ThisProcess.bootTime / 1_000_000) \(getpid()) \(contender) \(event)")
     }
 }

@@ -13,7 +13,7 @@ struct TokenStore: Sendable {
         var refused = 0
     }
 
-    enum Answer { case accepted, finishedBefore, refused }
+    enum Outcome { case accepted, finishedBefore, refused }
 
     static let length = 64
     var file: String
@@ -28,7 +28,7 @@ struct TokenStore: Sendable {
     }
 
     /// Records that a worker is about to process the item.
-    func begin(_ item: Int, token: Int64) -> Answer {
+    func begin(_ item: Int, token: Int64) -> Outcome {
         change(item) { line in
             guard token >= line.token else { return .refused }
             line.token = token
@@ -37,7 +37,7 @@ struct TokenStore: Sendable {
     }
 
     /// Marks the item as finished.
-    func finish(_ item: Int, token: Int64, worker: Int) -> Answer {
+    func finish(_ item: Int, token: Int64, worker: Int) -> Outcome {
         change(item) { line in
             guard token >= line.token else { return .refused }
             line.token = token
@@ -47,7 +47,7 @@ struct TokenStore: Sendable {
         }
     }
 
-    private func change(_ item: Int, _ body: (inout Line) -> Answer) -> Answer {
+    private func change(_ item: Int, _ body: (inout Line) -> Outcome) -> Outcome {
         access { descriptor in
             var bytes = [UInt8](repeating: 0, count: Self.length)
             _ = pread(descriptor, &bytes, bytes.count, item * Self.length)

@@ -4,14 +4,14 @@ import ZooKeeperLocks
 
 /// Runs tasks that repeatedly acquire a lock and log each turn while holding it.
 struct TurnWork: Work {
-    private let eventLog: Witness
+    private let eventLog: EventLog
     private let tasks: Int
     private let rounds: Int
     private let fairness: DistributedLock.Fairness
 
     init?(file: String, numbers: [Int]) {
         guard numbers.count == 4 else { return nil }
-        eventLog = Witness(file)
+        eventLog = EventLog(file)
         (tasks, rounds) = (numbers[0], numbers[1])
         // A maximum of 0 consecutive turns selects strict fairness.
         fairness =
@@ -28,7 +28,7 @@ struct TurnWork: Work {
                     for _ in 0..<rounds {
                         try await lock.withLock { lease in
                             let token = lease.fencingToken
-                            eventLog.tell("\(getpid()) \(token.rawValue) \(token.turn ?? 0)")
+                            eventLog.append("\(getpid()) \(token.rawValue) \(token.turn ?? 0)")
                         }
                     }
                 }

@@ -11,7 +11,7 @@ import Testing
     }
 
     @Test func fourLetterResponseIsParsed() {
-        let response = ServerAnswer(
+        let response = ServerResponse(
             "Zookeeper version: 3.9.3-c26634f34490bb0ea7a09cc51e05ede3b4e320ee, built on 2024\nMode: follower\nmaxClientCnxns=60\n"
         )
         #expect(response["Mode"] == "follower")
@@ -27,7 +27,7 @@ import Testing
             ([3, 10, 0], false), ([3, 6, 3], true),
         ] as [([Int], Bool)])
     func versionsThatMayLoseTransactionsAreDetected(version: [Int], isOld: Bool) {
-        #expect(ServerAnswer.mayLoseTransactions(version) == isOld)
+        #expect(ServerResponse.mayLoseTransactions(version) == isOld)
     }
 
     @Test func childCountAtContainerRemovalRateGetsAdvice() {
@@ -36,8 +36,8 @@ import Testing
     }
 
     @Test func newerReleaseLinesCountAsUntested() {
-        #expect(ServerAnswer.isTested([3, 5, 3]) && ServerAnswer.isTested([3, 9, 12]))
-        #expect(!ServerAnswer.isTested([3, 10, 0]) && !ServerAnswer.isTested([4, 0]))
+        #expect(ServerResponse.isTested([3, 5, 3]) && ServerResponse.isTested([3, 9, 12]))
+        #expect(!ServerResponse.isTested([3, 10, 0]) && !ServerResponse.isTested([4, 0]))
     }
 
     @Test func recommendedTimeoutScalesWithWriteLatency() {

@@ -4,19 +4,20 @@ import Testing
 
 @Suite struct GuardianTests {
     @Test(arguments: [
-        GuardianOrder.start(
+        GuardianRequest.start(
             .init(
                 path: "/a b", node: "/a b/x-lock-0000000001", token: "17", deadline: .max, killAfter: 5, margin: 6,
-                takesTerminal: true, reportsTypedSignals: true)),
+                takesTerminal: true, reportsTerminalSignals: true)),
         .extend(12), .signal(15), .resume, .stop, .resign,
     ])
-    func requestsRoundTripThroughText(request: GuardianOrder) {
-        #expect(GuardianOrder(text: request.text) == request)
+    func requestsRoundTripThroughText(request: GuardianRequest) {
+        #expect(GuardianRequest(text: request.text) == request)
     }
 
     @Test(arguments: [
-        GuardianReport.started(pid: 12), .refused, .failed(2), .suspended(20), .stopping(overdue: true),
-        .stopping(overdue: false), .resigning, .typed(2), .killing, .ended(status: 256, stopped: true, left: 3),
+        GuardianReport.started(pid: 12), .notStarted, .failed(2), .suspended(20), .stopping(overdue: true),
+        .stopping(overdue: false), .resigning, .terminalSignal(2), .killing,
+        .ended(status: 256, stopped: true, left: 3),
     ])
     func reportsRoundTripThroughText(report: GuardianReport) {
         #expect(GuardianReport(text: report.text) == report)
@@ -24,7 +25,7 @@ import Testing
 
     @Test(arguments: ["", "start", "extend", "extend x", "ended 1", "what 1"])
     func malformedMessagesAreRejected(text: String) {
-        #expect(GuardianOrder(text: text) == nil)
+        #expect(GuardianRequest(text: text) == nil)
         #expect(GuardianReport(text: text) == nil)
     }
 

@@ -72,9 +72,9 @@ import ZooKeeper
     @Test func unreadableContenderIsShownWithPlaceholders() throws {
         let name = try #require(ContenderName("_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000000"))
         let hidden = QueueEntry(name, at: try NodePath("/l/\(name.string)"), Stat(), data: nil)
-        #expect(QueueText.who(hidden) == "\(name.string) (no read permission)")
+        #expect(QueueText.describe(hidden) == "\(name.string) (no read permission)")
         let table = QueueText.table(QueueSnapshot(path: try NodePath("/l"), entries: [hidden]), now: 61_000)
         #expect(table.contains("holds  0      ?  "), "\(table)")
-        #expect(HoldingSince.moment(name, hidden, parent: Stat(), record: nil) == nil)
+        #expect(HoldingSince.grantTime(name, hidden, parent: Stat(), record: nil) == nil)
     }
 }

@@ -53,7 +53,7 @@ import Testing
         let half = ByteBuffer(integer: Int32(-1))
         let none = short.replace(in: half)
         #expect(none.readableBytes == 0)
-        let rest = short.rest()
+        let rest = short.takeBufferedBytes()
         #expect(rest == half)
     }
 }

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperFaultKit
 
 /// Tests the proxy with plain sockets. The tests with ZooKeeper connections are in FaultTests.
-@Suite(.light) struct FaultProxyTests {
+@Suite(.lightweight) struct FaultProxyTests {
     private let text = ByteBuffer(string: "anything")
 
     private func random(_ count: Int) -> ByteBuffer {

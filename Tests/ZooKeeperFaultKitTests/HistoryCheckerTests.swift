@@ -21,12 +21,12 @@ import ZooKeeperTestKit
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
-            $0.tell(50, .renewed("a", validUntil: $0.at(150)))
+            $0.record(50, .renewed("a", validUntil: $0.at(150)))
             try $0.enters("b", 11, at: 5)
             // This contender stops waiting.
             try $0.enters("c", 12, at: 6)
             try $0.deleted("c", at: 60)
-            $0.tell(61, .gaveUp("c"))
+            $0.record(61, .gaveUp("c"))
             try $0.enters("d", 13, at: 7)
             $0.write(10, accepted: true, at: 55)
             try $0.releases("a", at: 120)
@@ -35,9 +35,9 @@ import ZooKeeperTestKit
             $0.write(10, accepted: false, at: 123)
             $0.write(11, accepted: true, at: 124)
             // The holder is partitioned, and its body is cancelled in time.
-            $0.tell(190, .cancelled("b"))
-            $0.tell(200, .bodyEnded("b"))
-            $0.tell(201, .lost("b"))
+            $0.record(190, .cancelled("b"))
+            $0.record(200, .bodyEnded("b"))
+            $0.record(201, .lost("b"))
             try $0.deleted("b", at: 300)
             $0.granted("d", 13, at: 301, until: 401)
             try $0.releases("d", at: 310)
@@ -64,8 +64,8 @@ import ZooKeeperTestKit
             try $0.deleted("a", at: 100)
             $0.granted("b", 11, at: 100, until: 200)
             try $0.releases("b", at: 110)
-            $0.tell(500, .cancelled("a"))
-            $0.tell(501, .bodyEnded("a"))
+            $0.record(500, .cancelled("a"))
+            $0.record(501, .bodyEnded("a"))
         }
         // The late cancellation is a separate violation.
         #expect(verdict.violations == [.lateCancellation("a", by: .milliseconds(400))])
@@ -77,7 +77,7 @@ import ZooKeeperTestKit
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 1000)
             try $0.enters("b", 11, at: 2)
-            $0.tell(50, .crashed("a"))
+            $0.record(50, .crashed("a"))
             try $0.deleted("a", at: 300)
             $0.granted("b", 11, at: 301, until: 400)
             try $0.releases("b", at: 350)
@@ -90,18 +90,18 @@ import ZooKeeperTestKit
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
             try $0.enters("b", 11, at: 2)
-            $0.tell(2, .asked("crashing"))
-            $0.tell(3, .entered("crashing", node: try $0.node("crashing"), czxid: 12))
+            $0.record(2, .asked("crashing"))
+            $0.record(3, .entered("crashing", node: try $0.node("crashing"), czxid: 12))
             try $0.enters("c", 13, at: 4)
             // The session of b expires some time before this.
             try $0.releases("a", at: 20)
-            $0.tell(30, .crashed("crashing"))
+            $0.record(30, .crashed("crashing"))
             $0.granted("c", 13, at: 40)
             try $0.deleted("b", at: 41)
-            $0.tell(50, .entered("b", node: try NodePath("/lock/b-again"), czxid: 14))
+            $0.record(50, .entered("b", node: try NodePath("/lock/b-again"), czxid: 14))
             try $0.releases("c", at: 60)
             $0.granted("b", 14, at: 61)
-            $0.tell(70, .bodyEnded("b"))
+            $0.record(70, .bodyEnded("b"))
         }
         #expect(verdict.violations == [])
     }
@@ -111,9 +111,9 @@ import ZooKeeperTestKit
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 2)
             // The entry is reported again after a connection loss.
-            $0.tell(10, .entered("a", node: try $0.node("a"), czxid: 10))
+            $0.record(10, .entered("a", node: try $0.node("a"), czxid: 10))
             $0.granted("a", 10, at: 20)
-            $0.tell(30, .bodyEnded("a"))
+            $0.record(30, .bodyEnded("a"))
             $0.granted("b", 11, at: 40)
             try $0.releases("b", at: 50)
             // The deletion is observed late at the leader.
@@ -126,11 +126,11 @@ import ZooKeeperTestKit
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             try $0.enters("b", 11, at: 2)
-            $0.tell(10, .entered("a", node: try NodePath("/lock/a-again"), czxid: 12))
+            $0.record(10, .entered("a", node: try NodePath("/lock/a-again"), czxid: 12))
             $0.granted("b", 11, at: 11)
             try $0.releases("b", at: 20)
             $0.granted("a", 12, at: 21)
-            $0.tell(30, .bodyEnded("a"))
+            $0.record(30, .bodyEnded("a"))
             // The deletion is observed late at the leader.
             try $0.deleted("a", at: 200)
         }
@@ -165,9 +165,9 @@ import ZooKeeperTestKit
     @Test func `A duplicate token is reported`() {
         let verdict = verdict {
             $0.granted("a", 10, at: 1)
-            $0.tell(2, .released("a"))
+            $0.record(2, .released("a"))
             $0.granted("b", 10, at: 3)
-            $0.tell(4, .released("b"))
+            $0.record(4, .released("b"))
         }
         #expect(verdict.violations == [.tokenOrder("b", token: token(10), after: token(10))])
     }
@@ -179,19 +179,19 @@ import ZooKeeperTestKit
             $0.granted("b", 11, at: 20)
             try $0.releases("b", at: 30)
             try $0.deleted("a", at: 200)
-            $0.tell(201, .gaveUp("a"))
+            $0.record(201, .gaveUp("a"))
         }
         #expect(verdict.violations == [.fifo("b", overtaking: "a")])
     }
 
     @Test func `The FIFO check allows for observation lag`() throws {
-        func scenario(_ scenario: inout HistoryStory) throws {
+        func scenario(_ scenario: inout LockHistoryBuilder) throws {
             try scenario.enters("a", 10, at: 0)
             try scenario.enters("b", 11, at: 1)
             scenario.granted("b", 11, at: 20)
             try scenario.releases("b", at: 100)
             try scenario.deleted("a", at: 60)
-            scenario.tell(61, .gaveUp("a"))
+            scenario.record(61, .gaveUp("a"))
         }
         #expect(try verdict(scenario).violations == [])
         var checker = HistoryChecker()
@@ -224,7 +224,7 @@ import ZooKeeperTestKit
             $0.granted("a", 10, at: 1, until: 100)
             try $0.enters("b", 11, at: 2)
             $0.granted("b", 11, at: 90, until: 200)
-            $0.tell(95, .cancelled("a"))
+            $0.record(95, .cancelled("a"))
             try $0.releases("a", at: 98)
             try $0.releases("b", at: 150)
         }
@@ -246,21 +246,21 @@ import ZooKeeperTestKit
         let verdict = verdict {
             $0.granted("a", 10, at: 0, until: 100)
             $0.granted("b", 11, at: 110, until: 150)
-            $0.tell(120, .bodyEnded("b"))
-            $0.tell(130, .renewed("a", validUntil: $0.at(200)))
-            $0.tell(140, .bodyEnded("a"))
+            $0.record(120, .bodyEnded("b"))
+            $0.record(130, .renewed("a", validUntil: $0.at(200)))
+            $0.record(140, .bodyEnded("a"))
         }
         #expect(verdict.violations == [.lateCancellation("a", by: .milliseconds(40))])
     }
 
     @Test func `Shared holds overlap only when they exceed the permit count`() {
-        func scenario(_ permits: Int) -> (inout HistoryStory) -> Void {
+        func scenario(_ permits: Int) -> (inout LockHistoryBuilder) -> Void {
             { scenario in
                 scenario.granted(.init("a", permits: 2), 10, at: 0, until: 100)
                 scenario.granted("b", 11, at: 10, until: 100)
                 scenario.granted(.init("c", permits: permits), 12, at: 50, until: 90)
-                for name in ["a", "b"] { scenario.tell(60, .bodyEnded(.init(name, permits: name == "a" ? 2 : 1))) }
-                scenario.tell(70, .bodyEnded(.init("c", permits: permits)))
+                for name in ["a", "b"] { scenario.record(60, .bodyEnded(.init(name, permits: name == "a" ? 2 : 1))) }
+                scenario.record(70, .bodyEnded(.init("c", permits: permits)))
             }
         }
         var checker = HistoryChecker()
@@ -274,13 +274,13 @@ import ZooKeeperTestKit
     }
 
     @Test func `Acquires that never finish or take too long are reported`() throws {
-        func scenario(_ scenario: inout HistoryStory) throws {
+        func scenario(_ scenario: inout LockHistoryBuilder) throws {
             // This contender requests the lock but never appears in the queue.
-            scenario.tell(0, .asked("a"))
+            scenario.record(0, .asked("a"))
             try scenario.enters("b", 11, at: 5)
             scenario.granted("b", 11, at: 90)
             try scenario.releases("b", at: 100)
-            scenario.tell(110, .asked("late"))
+            scenario.record(110, .asked("late"))
         }
         let all = try verdict(scenario)
         #expect(all.violations.map(\.rule) == [.stuckWaiter, .stuckWaiter])
@@ -296,9 +296,9 @@ import ZooKeeperTestKit
         let verdict = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1)
-            $0.tell(5, .bodyEnded("a"))
+            $0.record(5, .bodyEnded("a"))
             // No contender knows about this znode, because the reply to its create was lost.
-            $0.tell(6, .nodeCreated(try $0.node("nobody's")))
+            $0.record(6, .nodeCreated(try $0.node("nobody's")))
             // This znode is still in use.
             try $0.enters("b", 11, at: 7)
             $0.granted("b", 11, at: 8)
@@ -327,7 +327,7 @@ import ZooKeeperTestKit
         let late = try verdict {
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
-            $0.tell(130, .cancelled("a"))
+            $0.record(130, .cancelled("a"))
             try $0.releases("a", at: 140)
         }
         #expect(late.violations == [.lateCancellation("a", by: .milliseconds(30))])
@@ -341,9 +341,9 @@ import ZooKeeperTestKit
         #expect(never.violations == [.lateCancellation("a", by: nil)])
         let just = verdict {
             $0.granted("a", 10, at: 1, until: 100)
-            $0.tell(100, .cancelled("a"))
+            $0.record(100, .cancelled("a"))
             // The body may ignore the cancellation, but the lease still expires.
-            $0.tell(400, .bodyEnded("a"))
+            $0.record(400, .bodyEnded("a"))
         }
         #expect(just.violations == [])
     }
@@ -353,8 +353,8 @@ import ZooKeeperTestKit
             try $0.enters("a", 10, at: 0)
             $0.granted("a", 10, at: 1, until: 100)
             try $0.deleted("a", at: 70)
-            $0.tell(80, .cancelled("a"))
-            $0.tell(90, .bodyEnded("a"))
+            $0.record(80, .cancelled("a"))
+            $0.record(90, .bodyEnded("a"))
         }
         #expect(verdict.violations == [.heldAfterDeletion("a", for: .milliseconds(20))])
         #expect(verdict.margins == [.init("a", .milliseconds(-20))])
@@ -362,18 +362,18 @@ import ZooKeeperTestKit
 
     @Test(arguments: HistoryVerdict.Rule.allCases)
     func `An omitted rule is not checked`(rule: HistoryVerdict.Rule) throws {
-        func scenario(_ scenario: inout HistoryStory) throws {
+        func scenario(_ scenario: inout LockHistoryBuilder) throws {
             try scenario.enters("a", 10, at: 0)
             try scenario.enters("b", 9, at: 0)
             scenario.granted("a", 10, at: 1, until: 20)
             scenario.granted("b", 9, at: 2, until: 10)
             try scenario.deleted("b", at: 5)
-            scenario.tell(15, .bodyEnded("b"))
-            scenario.tell(16, .asked("c"))
+            scenario.record(15, .bodyEnded("b"))
+            scenario.record(16, .asked("c"))
             scenario.write(10, accepted: true, at: 17)
             scenario.write(9, accepted: true, at: 18)
             scenario.write(11, accepted: false, at: 19)
-            scenario.tell(19, .nodeCreated(try scenario.node("nobody's")))
+            scenario.record(19, .nodeCreated(try scenario.node("nobody's")))
         }
         let all = Set(try verdict(scenario).violations.map(\.rule))
         #expect(all == Set(HistoryVerdict.Rule.allCases))

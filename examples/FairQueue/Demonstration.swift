@@ -15,7 +15,7 @@ struct Demonstration: Sendable {
     ///
     /// - Throws: An error if the workers could not be started. A worker that fails later is reported as an event.
     func run() async throws {
-        if servers.ownCount > 0 { feed.yield(.stage(.startingServers(servers.ownCount))) }
+        if servers.temporaryCount > 0 { feed.yield(.stage(.startingServers(servers.temporaryCount))) }
         try await servers.with { servers in
             feed.yield(.stage(.connecting))
             let workerClient = WorkerClient(
@@ -62,7 +62,7 @@ struct Demonstration: Sendable {
             async let ensembleRestored: Void = partition.run()
             await takeTurns(locks, workerClient) { [feed] event in
                 feed.yield(.event(event))
-                partition.note(event)
+                partition.record(event)
             }
             partition.workersAreDone()
             return await ensembleRestored
@@ -121,9 +121,9 @@ struct Demonstration: Sendable {
             number: number,
             rounds: plan.rounds,
             hold: plan.hold,
-            patience: plan.patience,
+            acquireTimeout: plan.acquireTimeout,
             crashRound: crashRound,
-            cutOffRound: number == Plan.cutOffWorker ? plan.partitionRound : nil
+            partitionRound: number == Plan.partitionedWorker ? plan.partitionRound : nil
         )
     }
 }

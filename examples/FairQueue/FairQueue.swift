@@ -25,7 +25,7 @@ struct FairQueue: AsyncParsableCommand {
     func run() async throws {
         let (messages, feed) = AsyncStream.makeStream(of: Message.self)
         let report = options.report
-        let watcher = Task { await Watcher.watch(messages, for: options.plan, report) }
+        let watcher = Task { await RunObserver.watch(messages, for: options.plan, report) }
         let ticker = Task { await Self.tick(report.refreshInterval, feed) }
         let demonstration = Demonstration(
             plan: options.plan,
@@ -52,7 +52,7 @@ struct FairQueue: AsyncParsableCommand {
             printError("fair-queue: \(error)")
             throw ExitCode(2)
         }
-        guard summary?.isGood == true else { throw ExitCode(1) }
+        guard summary?.passed == true else { throw ExitCode(1) }
     }
 
     private static func tick(_ interval: Duration?, _ feed: AsyncStream<Message>.Continuation) async {

@@ -142,6 +142,6 @@ struct Options: ParsableArguments {
     var chosenServers: Servers {
         if partition { return .partitionable }
         guard let servers else { return ensemble || killLeader ? .ensemble : .embedded }
-        return .given(connectString: servers, tickTime: tickTime ?? Servers.usualTickTime)
+        return .given(connectString: servers, tickTime: tickTime ?? Servers.defaultTickTime)
     }
 }

@@ -25,7 +25,7 @@ struct Partition: Sendable {
 
     /// How long the partitioned holder keeps working, and how long to wait for the leader to delete its znode, before
     /// the run counts as failed.
-    static let patience = Duration.seconds(30)
+    static let timeout = Duration.seconds(30)
 
     static var configuration: TestEnsemble.Configuration {
         var configuration = TestEnsemble.Configuration()
@@ -56,13 +56,14 @@ struct Partition: Sendable {
     var clients: [WorkerClient] {
         let others = partitionable.ensemble.members.filter { $0 !== follower }.map(\.connectString)
         return (1...plan.workers).map { worker in
-            client.connecting(to: worker == Plan.cutOffWorker ? follower.connectString : others.joined(separator: ","))
+            client.connecting(
+                to: worker == Plan.partitionedWorker ? follower.connectString : others.joined(separator: ","))
         }
     }
 
     /// Records a worker's event.
-    func note(_ event: Event) {
-        guard event.worker == Plan.cutOffWorker, event.round == plan.partitionRound else { return }
+    func record(_ event: Event) {
+        guard event.worker == Plan.partitionedWorker, event.round == plan.partitionRound else { return }
         switch event.kind {
         case .acquired: acquired.resolve(event)
         case .released, .lost, .cancelled: ended.resolve(event)
@@ -104,7 +105,7 @@ struct Partition: Sendable {
             guard let deletedAt = try await instant(of: watch) else {
                 throw ZooKeeperError(
                     .requestTimedOut, operation: "watch", path: watch.path,
-                    detail: "the leader did not delete the znode within \(Self.patience.brief) of the partition")
+                    detail: "the leader did not delete the znode within \(Self.timeout.brief) of the partition")
             }
             if let event = await ended.valueUnlessCancelled() ?? nil, case .cancelled(_, let held) = event.kind {
                 let cancellation = Cancellation(
@@ -114,7 +115,7 @@ struct Partition: Sendable {
                     held: held,
                     stopped: event.instant
                 )
-                emit(.gaveAway(cancellation), of: leader, at: deletedAt)
+                emit(.holderNodeDeleted(cancellation), of: leader, at: deletedAt)
             }
         } catch {
             fail(error)
@@ -139,7 +140,7 @@ struct Partition: Sendable {
                 return ContinuousClock.now
             }
             group.addTask {
-                try await Task.sleep(for: Self.patience)
+                try await Task.sleep(for: Self.timeout)
                 return nil
             }
             defer { group.cancelAll() }

@@ -19,10 +19,10 @@ struct Plan: Equatable, Sendable {
     static let crashingWorker = 1
 
     /// The worker whose follower is isolated if a partition is planned. It also joins the queue first.
-    static let cutOffWorker = 1
+    static let partitionedWorker = 1
 
     /// Twice the duration of a full round, plus time for session expiry and leader election.
-    var patience: Duration { hold * workers * 2 + .seconds(60) }
+    var acquireTimeout: Duration { hold * workers * 2 + .seconds(60) }
 
     /// The expected number of acquisitions. A crashed worker takes no further turns. A partitioned worker takes its
     /// remaining turns later, and its interrupted turn counts because it did acquire the lock.

@@ -23,7 +23,7 @@ enum Servers: Sendable {
     }
 
     /// The number of servers to start for the run.
-    var ownCount: Int {
+    var temporaryCount: Int {
         switch self {
         case .embedded: 1
         case .ensemble, .partitionable: 3
@@ -39,7 +39,7 @@ enum Servers: Sendable {
                 try await body(Running(connectString: server.connectString, tickTime: server.tickTime))
             }
         case .ensemble:
-            try await TestEnsemble.with(ownCount) { ensemble in
+            try await TestEnsemble.with(temporaryCount) { ensemble in
                 try await body(
                     Running(
                         connectString: ensemble.connectString,
@@ -49,7 +49,8 @@ enum Servers: Sendable {
                 )
             }
         case .partitionable:
-            try await PartitionableEnsemble.with(ownCount, configuration: Partition.configuration) { partitionable in
+            try await PartitionableEnsemble.with(temporaryCount, configuration: Partition.configuration) {
+                partitionable in
                 let ensemble = partitionable.ensemble
                 return try await body(
                     Running(
@@ -81,5 +82,5 @@ enum Servers: Sendable {
     }
 
     /// The `tickTime` in ZooKeeper's sample configuration.
-    static let usualTickTime = Duration.seconds(2)
+    static let defaultTickTime = Duration.seconds(2)
 }

@@ -53,7 +53,7 @@ struct Candidate: AsyncParsableCommand {
                 try await service.participate(client) { Terminal.write($0 + "\n", to: output ?? STDOUT_FILENO) }
             }
         }
-        EndOfCandidate().await { task.cancel() }
+        ShutdownListener().await { task.cancel() }
         try await task.value
     }
 
@@ -66,7 +66,7 @@ struct Candidate: AsyncParsableCommand {
         // Followers track the current leader so that they know where to send requests.
         let observer = Task {
             for try await leader in election.leaders where leader?.label != me {
-                log("\(me) follows \(leader.map { String(decoding: $0.data, as: UTF8.self).plain } ?? "nobody")")
+                log("\(me) follows \(leader.map { String(decoding: $0.data, as: UTF8.self).sanitized } ?? "nobody")")
             }
         }
         defer { observer.cancel() }

@@ -9,7 +9,7 @@ enum Callbacks {
         inbox.receive(.linkChanged(change(handle, state, inbox.client.c)))
     }
 
-    private static func change(_ handle: OpaquePointer?, _ state: Int32, _ c: czk_client) -> Session.LinkChange {
+    private static func change(_ handle: OpaquePointer?, _ state: Int32, _ c: czk_client) -> Session.ConnectionChange {
         switch state {
         case c.ZOO_CONNECTED_STATE:
             .connected(
@@ -71,8 +71,8 @@ enum Callbacks {
     }
 
     /// Receives the response to the final request before a handle is closed.
-    static let last: stat_completion_t = { _, _, _ in
-        Inbox.current?.lastAnswer.open()
+    static let finalResponse: stat_completion_t = { _, _, _ in
+        Inbox.current?.finalResponse.open()
     }
 
     /// Discards a response that no caller is waiting for.
@@ -104,7 +104,7 @@ enum Callbacks {
         guard let inbox = Inbox.current,
             let buffer = inbox.transactions.withLock({ $0.removeValue(forKey: key(context)) })
         else { return }
-        inbox.receive(.answered(RequestID(key: key(context)), buffer.result(status)))
+        inbox.receive(.completed(RequestID(key: key(context)), buffer.result(status)))
     }
 
     /// Receives a line of the C client's log.
@@ -115,18 +115,19 @@ enum Callbacks {
         guard let line, let inbox = Inbox.current else { return }
         let text = String(cString: line)
         inbox.failures.read(text)
-        if inbox.client.isThreaded { inbox.overheard(text) }
+        if inbox.client.isThreaded { inbox.handleLogLine(text) }
         // Do not log deliberate failures to connect to the unreachable address.
-        if text.contains(Bridge.nowhere) { return }
+        if text.contains(CClientTransport.unreachableHost) { return }
         // The C client has one log level for all handles, which may be more verbose than this logger's.
-        guard inbox.log.wants(text) else { return }
+        guard inbox.log.isEnabled(for: text) else { return }
         LogRouter.shared.receive(text, for: inbox.log)
     }
 
     private static func finish(_ context: UnsafeRawPointer?, _ status: Int32, _ reply: (Inbox) -> Reply) {
         guard let inbox = Inbox.current else { return }
-        let result: Result<Reply, Refusal> = status == 0 ? .success(reply(inbox)) : .failure(Refusal(status: status))
-        inbox.receive(.answered(RequestID(key: key(context)), result))
+        let result: Result<Reply, TransportError> =
+            status == 0 ? .success(reply(inbox)) : .failure(TransportError(status: status))
+        inbox.receive(.completed(RequestID(key: key(context)), result))
     }
 
     /// Decodes the integer that was passed to the C client as a context pointer.

@@ -16,25 +16,25 @@ final class EventLoop: Sendable {
         static let write = Readiness(rawValue: 1 << 0)
         static let read = Readiness(rawValue: 1 << 1)
         /// The transport's wakeup descriptor is ready.
-        static let bell = Readiness(rawValue: 1 << 2)
+        static let wakeup = Readiness(rawValue: 1 << 2)
     }
 
     /// Identifies where a readiness event came from. The descriptor number cannot do that, because an event may arrive
     /// after the descriptor was closed and its number reused.
     struct Source {
-        var bridge: UInt32
+        var transport: UInt32
         /// The sequence number of the transport's connection, or 0 for its wakeup descriptor.
         var connection: UInt32
 
-        init(bridge: UInt32, connection: UInt32) { (self.bridge, self.connection) = (bridge, connection) }
-        init(_ data: UInt64) { self.init(bridge: UInt32(truncatingIfNeeded: data), connection: UInt32(data >> 32)) }
-        var data: UInt64 { UInt64(connection) << 32 | UInt64(bridge) }
+        init(transport: UInt32, connection: UInt32) { (self.transport, self.connection) = (transport, connection) }
+        init(_ data: UInt64) { self.init(transport: UInt32(truncatingIfNeeded: data), connection: UInt32(data >> 32)) }
+        var data: UInt64 { UInt64(connection) << 32 | UInt64(transport) }
     }
 
     private struct State {
         var poller: Poller?
         var isRunning = false
-        var transports: [UInt32: Bridge] = [:]
+        var transports: [UInt32: CClientTransport] = [:]
         var last: UInt32 = 0
     }
 
@@ -43,7 +43,7 @@ final class EventLoop: Sendable {
     /// Adds a transport to the loop, and starts the loop's thread if necessary.
     ///
     /// - Returns: The transport's number, or `nil` if the process cannot create a file descriptor or a thread.
-    func add(_ transport: Bridge) -> UInt32? {
+    func add(_ transport: CClientTransport) -> UInt32? {
         state.withLock { state in
             if state.poller == nil { state.poller = Poller() }
             guard let poller = state.poller else { return nil }
@@ -55,7 +55,7 @@ final class EventLoop: Sendable {
         }
     }
 
-    func bridge(_ number: UInt32) -> Bridge? { state.withLock { $0.transports[number] } }
+    func transport(_ number: UInt32) -> CClientTransport? { state.withLock { $0.transports[number] } }
 
     func remove(_ number: UInt32) {
         let removed = state.withLock { $0.transports.removeValue(forKey: number) }
@@ -86,7 +86,7 @@ final class EventLoop: Sendable {
                 let source = Source(event.token)
                 if !dispatch(to: source, readiness(event, source)) { unfinished.append(source) }
             }
-            for source in others where !unfinished.contains(where: { $0.bridge == source.bridge }) {
+            for source in others where !unfinished.contains(where: { $0.transport == source.transport }) {
                 if !dispatch(to: source, .read) { unfinished.append(source) }
             }
             Outbox.sendAll()
@@ -94,13 +94,13 @@ final class EventLoop: Sendable {
     }
 
     private func readiness(_ event: Poller.Event, _ source: Source) -> Readiness {
-        if source.connection == 0 { return .bell }
+        if source.connection == 0 { return .wakeup }
         var readiness: Readiness = event.isWritable ? .write : []
         if event.isReadable { readiness.insert(.read) }
         return readiness
     }
 
     private func dispatch(to source: Source, _ readiness: Readiness) -> Bool {
-        bridge(source.bridge)?.attend(readiness, source) ?? true
+        transport(source.transport)?.processIO(readiness, source) ?? true
     }
 }

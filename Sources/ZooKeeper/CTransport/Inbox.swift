@@ -11,24 +11,24 @@ import Locking
 /// `@unchecked Sendable`: ``content`` is accessed only under the lock of ``CClientTransport/handle`` or, once the
 /// transport is closed, by the one remaining thread.
 final class Inbox: @unchecked Sendable {
-    enum Notice: Sendable {
-        case answered(RequestID, Result<Reply, Refusal>)
+    enum Event: Sendable {
+        case completed(RequestID, Result<Reply, TransportError>)
         case fired(WatchID, WatchEvent.Kind)
         /// See ``WatchContext``.
         case firedAt(NodePath, WatchTable.List, WatchEvent.Kind)
-        case linkChanged(Session.LinkChange)
+        case linkChanged(Session.ConnectionChange)
     }
 
     struct Content {
-        var notices: [Notice] = []
+        var events: [Event] = []
         /// The events that the event loop is currently delivering. Only the loop accesses them.
-        var told: [Notice] = []
+        var delivering: [Event] = []
         /// Whether the last connection event for the session was "connected".
         var isConnected = false
         /// The server of the latest connection.
         var server: String?
         /// The number of requests that the C client has not completed yet.
-        var unanswered = 0
+        var pendingCount = 0
         /// The number of connections so far.
         var connections: UInt32 = 0
         /// Whether the session has reconnected, and the packets that start the new connection may not all have been
@@ -42,15 +42,15 @@ final class Inbox: @unchecked Sendable {
 
     let client: CClient
     let chroot: Chroot
-    let log: LogOutlet
+    let log: LogSink
     let failures = ConnectionFailures()
     /// The buffers into which the C client writes transaction results, by request key.
     let transactions = Locked<[UInt64: TransactionBuffer]>([:])
     /// Opens when the response to the transport's final request arrives.
-    let lastAnswer = Latch()
+    let finalResponse = Latch()
 
     /// Events from the C client's own threads, and the descriptor that notifies the event loop of them.
-    let mail = Locked<(events: [Notice], wakeup: WakeupDescriptor?)>(([], nil))
+    let mailbox = Locked<(events: [Event], wakeup: WakeupDescriptor?)>(([], nil))
     /// Whether one of the C client's threads is closing the connection. The thread must take this lock first; see
     /// ``CClientTransport/whileConnected(_:_:)``.
     let isLosingConnection = Locked(false)
@@ -61,7 +61,7 @@ final class Inbox: @unchecked Sendable {
     /// The threads reserved for the multi-threaded build while the handle is being created.
     let reservedThreads = Locked<[ReservedThread]>([])
 
-    init(client: CClient, chroot: Chroot, log: LogOutlet) {
+    init(client: CClient, chroot: Chroot, log: LogSink) {
         (self.client, self.chroot, self.log) = (client, chroot, log)
         content.initialize(to: Content())
     }
@@ -72,10 +72,10 @@ final class Inbox: @unchecked Sendable {
     }
 
     /// Buffers an event until the event loop delivers it.
-    func receive(_ event: Notice) {
+    func receive(_ event: Event) {
         guard client.isThreaded else {
             updateState(event)
-            return content.pointee.notices.append(event)
+            return content.pointee.events.append(event)
         }
         post(event)
     }
@@ -85,8 +85,8 @@ final class Inbox: @unchecked Sendable {
     /// - Parameter condition: Evaluated while no other event can be posted. If it is false, the event is dropped.
     /// - Returns: Whether the event was posted.
     @discardableResult
-    func post(_ event: Notice, if condition: () -> Bool = { true }) -> Bool {
-        let (isPosted, wakeup) = mail.withLock { mailbox -> (Bool, WakeupDescriptor?) in
+    func post(_ event: Event, if condition: () -> Bool = { true }) -> Bool {
+        let (isPosted, wakeup) = mailbox.withLock { mailbox -> (Bool, WakeupDescriptor?) in
             guard condition() else { return (false, nil) }
             mailbox.events.append(event)
             return (true, mailbox.events.count == 1 ? mailbox.wakeup : nil)
@@ -96,20 +96,20 @@ final class Inbox: @unchecked Sendable {
     }
 
     /// Moves the events from the mailbox into ``content``.
-    func openMail() {
-        let posted = mail.withLock { mailbox in
+    func drainMailbox() {
+        let posted = mailbox.withLock { mailbox in
             defer { mailbox.events = [] }
             return mailbox.events
         }
         for event in posted {
             updateState(event)
-            content.pointee.notices.append(event)
+            content.pointee.events.append(event)
         }
     }
 
-    private func updateState(_ event: Notice) {
+    private func updateState(_ event: Event) {
         switch event {
-        case .answered: content.pointee.unanswered -= 1
+        case .completed: content.pointee.pendingCount -= 1
         case .linkChanged(.connected(_, _, let server)):
             content.pointee.isConnected = true
             content.pointee.server = server
@@ -131,7 +131,7 @@ final class Inbox: @unchecked Sendable {
         // The pointer is unretained. `collect` keeps the inbox alive during a call, and `CClientTransport.close()`
         // keeps it alive until the C client's threads have exited.
         if let pointer = slot.pointer { return Unmanaged<Inbox>.fromOpaque(pointer).takeUnretainedValue() }
-        guard let inbox = Bridge.ofOwnThread?.inbox else { return nil }
+        guard let inbox = CClientTransport.forCurrentThread?.inbox else { return nil }
         slot.pointer = Unmanaged.passUnretained(inbox).toOpaque()
         return inbox
     }

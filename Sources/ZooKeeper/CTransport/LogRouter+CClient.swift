@@ -6,16 +6,16 @@ import Logging
 /// reach a log handler on the same thread.
 extension LogRouter {
     /// One outlet for each open handle.
-    private static let outlets = Locked<[LogOutlet]>([])
+    private static let outlets = Locked<[LogSink]>([])
 
-    func add(_ outlet: LogOutlet) {
+    func add(_ outlet: LogSink) {
         Self.outlets.withLock { outlets in
             outlets.append(outlet)
             adjustLevel(for: outlets)
         }
     }
 
-    func remove(_ outlet: LogOutlet) {
+    func remove(_ outlet: LogSink) {
         Self.outlets.withLock { outlets in
             if let index = outlets.firstIndex(where: { $0 === outlet }) { outlets.remove(at: index) }
             adjustLevel(for: outlets)
@@ -23,7 +23,7 @@ extension LogRouter {
     }
 
     /// Sets the C client's log level, which all handles share, to match the most verbose logger.
-    private func adjustLevel(for outlets: [LogOutlet]) {
+    private func adjustLevel(for outlets: [LogSink]) {
         guard let client = try? CClient.opened(), !client.isShared else { return }
         let level = outlets.map(\.logger.logLevel).min() ?? .warning
         switch level {
@@ -33,7 +33,7 @@ extension LogRouter {
         }
     }
 
-    func receive(_ line: String, for outlet: LogOutlet) {
+    func receive(_ line: String, for outlet: LogSink) {
         guard outlet.admits() else { return }
         write {
             let line = LogLine(line, suppressed: outlet.takeSuppressed())

@@ -1,6 +1,6 @@
 internal import CZooKeeper
 
-extension Refusal {
+extension TransportError {
     /// Converts the status with which the C client completed a request.
     ///
     /// A request is known not to have been executed only if the server itself rejected it. A closed connection fails
@@ -45,7 +45,7 @@ extension Refusal {
     /// Converts the status with which the C client rejected a request without sending it.
     init(submitStatus status: Int32) {
         // Here this status means that the request could not be queued on the connection.
-        let code = status == ZMARSHALLINGERROR.rawValue ? .connectionLost : Refusal(status: status).code
+        let code = status == ZMARSHALLINGERROR.rawValue ? .connectionLost : TransportError(status: status).code
         self.init(code: code, mayBeExecuted: false)
     }
 }

@@ -6,24 +6,24 @@
 struct SendOrder {
     /// The queued requests, in order. This is a slice because thousands may be waiting for a credential, and a slice
     /// can drop its first element without moving the others.
-    private(set) var held: ArraySlice<(request: Request, id: RequestID)> = []
+    private(set) var queued: ArraySlice<(request: Request, id: RequestID)> = []
     private var isCredentialInFlight = false
 
     /// Returns whether the request can be sent now. If not, queues it for ``next(pendingCount:)``.
     ///
     /// - Parameter pendingCount: The number of requests that the C client has not completed yet.
-    mutating func admits(_ request: Request, _ id: RequestID, unanswered: Int) -> Bool {
-        if held.isEmpty, canSend(request, unanswered) { return true }
-        held.append((request, id))
+    mutating func admit(_ request: Request, _ id: RequestID, pendingCount: Int) -> Bool {
+        if queued.isEmpty, canSend(request, pendingCount) { return true }
+        queued.append((request, id))
         return false
     }
 
     /// Removes and returns the first queued request if it can be sent now.
-    mutating func next(unanswered: Int) -> (request: Request, id: RequestID)? {
-        guard let first = held.first, canSend(first.request, unanswered) else { return nil }
-        held = held.dropFirst()
+    mutating func next(pendingCount: Int) -> (request: Request, id: RequestID)? {
+        guard let first = queued.first, canSend(first.request, pendingCount) else { return nil }
+        queued = queued.dropFirst()
         // An empty slice would still retain the whole buffer.
-        if held.isEmpty { held = [] }
+        if queued.isEmpty { queued = [] }
         return first
     }
 

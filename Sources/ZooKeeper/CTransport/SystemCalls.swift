@@ -25,7 +25,7 @@ enum SystemCalls {
         }
         let socket = Descriptor.makeSocket(domain, type, transport, closeOnExec: true)
         guard socket >= 0 else { return socket }
-        Bridge.makeRoom(in: socket)
+        CClientTransport.growSendBuffer(of: socket)
         inbox.threadedSocket.withLock { $0 = socket }
         return socket
     }

@@ -85,9 +85,9 @@ final class TransactionBuffer: @unchecked Sendable {
     }
 
     /// Returns the result of the transaction. Call this after the C client has written the results of the operations.
-    func result(_ status: Int32) -> Result<Reply, Refusal> {
+    func result(_ status: Int32) -> Result<Reply, TransportError> {
         guard status == 0 else {
-            var error = Refusal(status: status)
+            var error = TransportError(status: status)
             // If the server rejected the transaction, the operations before the failed one have status 0, and those
             // after it have "runtime inconsistency".
             let failed = kinds.indices.first { results[$0].err == status }

@@ -25,7 +25,7 @@ struct ClientMetrics: Sendable {
     init?() { return nil }
     #endif
 
-    func changed(from last: SessionState, to next: SessionState) {
+    func recordStateChange(from last: SessionState, to next: SessionState) {
         #if MetricsSupport
         if next == .connected { connected.increment() }
         if last == .connected { connected.decrement() }
@@ -33,7 +33,7 @@ struct ClientMetrics: Sendable {
         #endif
     }
 
-    func answered(isWrite: Bool, after duration: Duration) {
+    func recordRequest(isWrite: Bool, duration: Duration) {
         #if MetricsSupport
         (isWrite ? writes : reads).recordNanoseconds(duration.nanoseconds)
         #endif

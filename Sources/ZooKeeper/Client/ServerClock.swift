@@ -7,7 +7,7 @@ import Locking
 /// adjusted later.
 package final class ServerClock: Sendable {
     /// The zxid of a write and its timestamp on the leader's clock.
-    package struct Moment: Hashable, Sendable {
+    package struct WriteTimestamp: Hashable, Sendable {
         package var zxid: Int64
         /// Milliseconds since the Unix epoch.
         package var time: Int64
@@ -31,13 +31,15 @@ package final class ServerClock: Sendable {
     ///
     /// - Parameter begin: When the write was sent. Using the send time makes the estimate run ahead rather than behind,
     ///   by at most the latency of the write.
-    package func note(_ moment: Moment, sentAt begin: ContinuousClock.Instant) {
-        readings.withLock { $0.note(moment, sentAt: begin) }
+    package func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant) {
+        readings.withLock { $0.record(moment, sentAt: begin) }
     }
 
     /// Returns whether `time` has elapsed since a write, or `nil` if the caller must first take a new reading with
     /// ``ZooKeeperClient/readServerClock(below:)``.
-    package func hasPassed(_ time: Duration, since write: Moment, at now: ContinuousClock.Instant = .now) -> Bool? {
+    package func hasPassed(_ time: Duration, since write: WriteTimestamp, at now: ContinuousClock.Instant = .now)
+        -> Bool?
+    {
         readings.withLock { $0.hasPassed(time, since: write, at: now) }
     }
 
@@ -47,12 +49,12 @@ package final class ServerClock: Sendable {
 
     /// Returns whether the servers have rejected this client's attempt to read the clock below `path` within the last
     /// minute.
-    package func isSecret(below path: NodePath) -> Bool {
+    package func isReadDenied(below path: NodePath) -> Bool {
         deniedPaths.withLock { deniedPaths in deniedPaths[path].map { .now - $0 < .seconds(60) } ?? false }
     }
 
     /// Records that the servers rejected this client's attempt to read the clock below `path`.
-    package func keepSecret(below path: NodePath) {
+    package func recordReadDenied(below path: NodePath) {
         deniedPaths.withLock { deniedPaths in
             if deniedPaths.count >= Self.maximumDeniedPaths { deniedPaths = [:] }
             deniedPaths[path] = .now
@@ -64,7 +66,7 @@ extension ServerClock {
     /// The history of readings, as a value type.
     struct Readings: Hashable, Sendable {
         private struct Reading: Hashable, Sendable {
-            var moment: Moment
+            var moment: WriteTimestamp
             var instant: ContinuousClock.Instant
 
             /// Returns the time on the servers' clock at `now`, assuming that it has not been adjusted since the
@@ -79,7 +81,7 @@ extension ServerClock {
 
         var count: Int { readings.count }
 
-        mutating func note(_ moment: Moment, sentAt begin: ContinuousClock.Instant) {
+        mutating func record(_ moment: WriteTimestamp, sentAt begin: ContinuousClock.Instant) {
             let reading = Reading(moment: moment, instant: begin)
             guard let last = readings.last else { return readings = [reading] }
             guard moment.zxid > last.moment.zxid else {
@@ -93,7 +95,7 @@ extension ServerClock {
             if readings.count > Self.maximumCount { readings.removeFirst() }
         }
 
-        func hasPassed(_ time: Duration, since write: Moment, at now: ContinuousClock.Instant) -> Bool? {
+        func hasPassed(_ time: Duration, since write: WriteTimestamp, at now: ContinuousClock.Instant) -> Bool? {
             // The write happened after this reading, so it cannot be older than the reading.
             if let earlier = readings.last(where: { $0.moment.zxid < write.zxid }), now - earlier.instant < time {
                 return false

@@ -16,7 +16,7 @@ package enum ServiceShutdown {
 
     /// Runs `operation`, and calls `handler` if a graceful shutdown of the calling task's service is triggered in the
     /// meantime. If the shutdown has already begun, the handler is called immediately.
-    package static func whileObserved(
+    package static func observe(
         isolation: isolated (any Actor)? = #isolation,
         _ operation: () async -> Void,
         onShutdown handler: @escaping @Sendable () -> Void

@@ -52,7 +52,7 @@ extension SessionKeeper.Core {
 
     /// The error to report to callers instead of letting them wait for a session, if no session can succeed until a
     /// setting changes.
-    var lastingRejection: ZooKeeperError? {
+    var permanentRejection: ZooKeeperError? {
         guard let rejection else { return nil }
         // Another address may belong to a real server.
         if rejection.code == .notZooKeeper { return nil }

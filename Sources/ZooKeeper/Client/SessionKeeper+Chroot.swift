@@ -7,21 +7,21 @@ extension SessionKeeper {
     /// Creates the parent znodes of the chroot with an open ACL. Concurrent calls share one attempt, which continues
     /// even if one of them times out or is cancelled.
     ///
-    /// - Returns: `nil` if the parents exist, or the failure otherwise. The failure is `rootIsGone` if the client has
+    /// - Returns: `nil` if the parents exist, or the failure otherwise. The failure is `chrootMissing` if the client has
     ///   never found its chroot, because the path may then be wrong.
-    func makeParentsOfRoot(by deadline: ContinuousClock.Instant) async -> RequestFailure? {
+    func createChrootParents(by deadline: ContinuousClock.Instant) async -> RequestFailure? {
         let attempt = core.withLock { core -> Task<RequestFailure?, Never>? in
-            guard core.hasWorked, makeTransport == nil, broadcast.state != .closed else { return nil }
-            if core.makingParentsOfRoot == nil {
-                core.makingParentsOfRoot = Task.detached { [self] in
+            guard core.hasFoundChroot, makeTransport == nil, broadcast.state != .closed else { return nil }
+            if core.chrootParentCreation == nil {
+                core.chrootParentCreation = Task.detached { [self] in
                     let failure = await createParentsWithNewClient()
-                    self.core.withLock { $0.makingParentsOfRoot = nil }
+                    self.core.withLock { $0.chrootParentCreation = nil }
                     return failure
                 }
             }
-            return core.makingParentsOfRoot
+            return core.chrootParentCreation
         }
-        guard let attempt else { return .rootIsGone }
+        guard let attempt else { return .chrootMissing }
         let result = Promise<RequestFailure?>()
         let timer = TimerThread.shared.schedule(at: deadline) { result.resolve(RequestFailure(.requestTimedOut)) }
         defer { TimerThread.shared.cancel(timer) }
@@ -31,7 +31,7 @@ extension SessionKeeper {
 
     private func createParentsWithNewClient() async -> RequestFailure? {
         var (parentServers, credentials) = core.withLock { ($0.servers, $0.credentials) }
-        guard let parent = parentServers.chroot.parent, parent != .root else { return .rootIsGone }
+        guard let parent = parentServers.chroot.parent, parent != .root else { return .chrootMissing }
         parentServers.chroot = parent
         var configuration = configuration
         (configuration.servers, configuration.credentials) = (parentServers.description, credentials)
@@ -42,7 +42,7 @@ extension SessionKeeper {
                 .error, "cannot create the parent znodes of the chroot", metadata: ["zookeeper.error": "\(error)"])
             // Any other failure may be transient. Report it as a timeout, which callers retry.
             let isFinal = [.notAuthorized, .authenticationFailed, .noChildrenForEphemerals].contains(error.code)
-            return isFinal ? .rootIsGone : RequestFailure(.requestTimedOut)
+            return isFinal ? .chrootMissing : RequestFailure(.requestTimedOut)
         }
         logger.report(
             .warning, "parent znodes of the chroot were missing; recreated them with an open ACL",

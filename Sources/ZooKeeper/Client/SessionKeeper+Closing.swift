@@ -6,38 +6,38 @@ extension SessionKeeper {
     func firstConnection() async throws(ZooKeeperError) {
         let timer = TimerThread.shared.schedule(at: .now + configuration.connectTimeout) { [weak self] in
             guard let self else { return }
-            let detail = ZooKeeperError.noAnswer(from: "\(servers)", within: "\(configuration.connectTimeout)")
+            let detail = ZooKeeperError.noResponse(from: "\(servers)", within: "\(configuration.connectTimeout)")
             let timedOut = ZooKeeperError(.connectTimedOut, operation: "connect", detail: explaining(detail))
-            let (isResolving, obstacle) = core.withLock { ($0.isResolving, $0.obstacle) }
+            let (isResolving, obstacle) = core.withLock { ($0.isResolving, $0.openError) }
             let isLookupPending = isResolving && !lookups.unresolved(of: servers.servers).isEmpty
-            failFirst(isLookupPending ? hostNotFound(servers) : obstacle ?? descriptorShortage ?? timedOut)
+            failFirstConnection(isLookupPending ? hostNotFound(servers) : obstacle ?? descriptorShortage ?? timedOut)
         }
         defer { TimerThread.shared.cancel(timer) }
-        guard let result = await first.valueUnlessCancelled() else {
+        guard let result = await firstConnectionResult.valueUnlessCancelled() else {
             throw ZooKeeperError(.cancelled, operation: "connect")
         }
         try result.get()
     }
 
-    func failFirst(_ error: ZooKeeperError) {
-        first.resolve(.failure(error))
+    func failFirstConnection(_ error: ZooKeeperError) {
+        firstConnectionResult.resolve(.failure(error))
     }
 
     func close() {
         guard broadcast.publish(.closed) else { return }
-        let parentCreation = core.withLock(\.makingParentsOfRoot)
+        let parentCreation = core.withLock(\.chrootParentCreation)
         parentCreation?.cancel()
         let (session, waiting, inProgress, ending) = core.withLock { core in
             let session = core.session
             let waiting = core.waiting
             core.waiting = []
             core.session = nil
-            core.answered = nil
-            let inProgress = [core.opening, core.farewell].compactMap { $0 }
+            core.establishedSession = nil
+            let inProgress = [core.opening, core.pendingTakeover].compactMap { $0 }
             return (session, waiting, inProgress, core.ending + (session.map { [$0] } ?? []))
         }
         let error = ZooKeeperError(.closed, operation: "connect")
-        failFirst(error)
+        failFirstConnection(error)
         for (_, handler) in waiting { handler(.failure(error)) }
         session?.end(.closed)
         let finished = finished
@@ -56,7 +56,7 @@ extension SessionKeeper {
 
 extension ZooKeeperError {
     /// Returns the message for a connection timeout, including the likely causes to check.
-    package static func noAnswer(from servers: String, within time: String) -> String {
+    package static func noResponse(from servers: String, within time: String) -> String {
         """
         no server at \(servers) responded within \(time): check that a server is running there and is part of a \
         quorum (a read-only member rejects this client), that it does not require TLS, and that it has not reached \

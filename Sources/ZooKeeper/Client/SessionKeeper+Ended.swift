@@ -3,15 +3,15 @@ import Logging
 
 /// Replaces a session that has ended with a new one.
 extension SessionKeeper {
-    func ended(_ session: Session, _ code: ZooKeeperError.Code) {
+    func handleSessionEnd(_ session: Session, _ code: ZooKeeperError.Code) {
         guard code != .closed else { return }
         let wasEstablished = core.withLock { core -> Bool? in
             guard broadcast.state != .closed else { return nil }
             if core.session === session {
                 core.session = nil
             }
-            let wasEstablished = core.answered === session
-            if wasEstablished { core.answered = nil }
+            let wasEstablished = core.establishedSession === session
+            if wasEstablished { core.establishedSession = nil }
             core.ending.removeAll { $0.closed.current != nil }
             core.ending.append(session)
             return wasEstablished
@@ -58,12 +58,12 @@ extension SessionKeeper {
         logger.report(.warning, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
         let waiting = core.withLock { core -> [Waiter] in
             if isNew { core.rejection = error }
-            guard core.lastingRejection != nil else { return [] }
+            guard core.permanentRejection != nil else { return [] }
             defer { core.waiting = [] }
             return core.waiting
         }
         for (_, handler) in waiting { handler(.failure(error)) }
-        failFirst(error)
+        failFirstConnection(error)
         retry(after: nextRetryDelay())
     }
 
@@ -72,12 +72,12 @@ extension SessionKeeper {
     /// The servers keep such a session alive, but accept no more requests from its handle. A second handle therefore
     /// takes the session over and closes it. Otherwise its ephemeral znodes would remain until the session timed out.
     private func closeOnServers(_ session: Session) {
-        guard let transport = session.carrier.network, let identity = transport.identity else { return }
+        guard let transport = session.transport.network, let identity = transport.identity else { return }
         // Reuse the known addresses, because a DNS lookup would delay closing the client. Try the last server first.
         let (known, server) = (transport.hosts, session.server.map(HostResolver.address(of:)))
         let hosts = known.filter { $0 == server } + known.filter { $0 != server }
         let pendingTakeover = Promise<Session?>()
-        core.withLock { $0.farewell = pendingTakeover }
+        core.withLock { $0.pendingTakeover = pendingTakeover }
         DetachedThread.start("zk-farewell") { [self] in
             let takeover = try? self.session(takingOver: identity, at: hosts) { takeover, event in
                 if case .connected = event { takeover.end(.closed) }
@@ -91,8 +91,8 @@ extension SessionKeeper {
     private func nextRetryDelay() -> Duration {
         core.withLock { core in
             core.lostConnections = 0
-            core.refusals += 1
-            return .seconds(1 << min(core.refusals - 1, 3))
+            core.rejectionCount += 1
+            return .seconds(1 << min(core.rejectionCount - 1, 3))
         }
     }
 
@@ -104,15 +104,15 @@ extension SessionKeeper {
     /// If a peer accepts a session and then closes the connection, the C client reconnects immediately, hundreds of
     /// times a second. The session is kept, because its requests may still have been executed. If the servers do have
     /// the session, abandoning it would leave its ephemeral znodes in place for a full session timeout.
-    func lostConnection(_ session: Session) {
+    func handleLostConnection(_ session: Session) {
         let count = core.withLock { core in
-            core.lostConnections = session.wasAnswered ? 0 : core.lostConnections + 1
+            core.lostConnections = session.hasReceivedResponse ? 0 : core.lostConnections + 1
             return core.lostConnections
         }
-        guard count >= Self.lostConnectionLimit, let transport = session.carrier.network else { return }
+        guard count >= Self.lostConnectionLimit, let transport = session.transport.network else { return }
         if count.isMultiple(of: Self.lostConnectionLimit) { checkAuthentication(of: session, at: transport.hosts) }
-        transport.sendAway()
-        TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { transport.callBack() }
+        transport.suspendConnection()
+        TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { transport.resumeConnection() }
     }
 }
 

@@ -13,7 +13,7 @@ extension SessionKeeper {
         do throws(ZooKeeperError) {
             core.withLock { $0.isResolving = makeTransport == nil }
             defer { core.withLock { $0.isResolving = false } }
-            let transport = try carrier(servers, resolution)
+            let transport = try makeSessionTransport(servers, resolution)
             let isWanted = core.withLock { core in
                 core.isResolving = false
                 guard broadcast.state != .closed else { return false }
@@ -25,21 +25,22 @@ extension SessionKeeper {
                 over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
                 credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
                 logger: logger, metrics: metrics,
-                makeParentsOfRoot: { [weak self] in
-                    guard let self else { return .rootIsGone }
-                    return await makeParentsOfRoot(by: $0)
+                createChrootParents: { [weak self] in
+                    guard let self else { return .chrootMissing }
+                    return await createChrootParents(by: $0)
                 },
                 observer: { [weak self] session, event in self?.sessionChanged(session, event) })
-            core.withLock { $0.obstacle = nil }
+            core.withLock { $0.openError = nil }
             adopt(session)
             opening.resolve(session)
-            catchUp(session, openedWith: servers)
+            applyMissedUpdate(session, openedWith: servers)
             follow(resolution, of: servers, for: session, epoch: 0)
-            lookAgain(session, epoch: 0)
+            scheduleDNSRefresh(session, epoch: 0)
         } catch {
             opening.resolve(nil)
             guard broadcast.state != .closed else { return }
-            cannotOpen(error, mayPass: error.code == .hostNotFound && resolution.mayPass, retryAfter: pause)
+            handleOpenFailure(
+                error, isTransient: error.code == .hostNotFound && resolution.isFailureTransient, retryAfter: pause)
         }
     }
 
@@ -47,7 +48,8 @@ extension SessionKeeper {
     ///
     /// Addresses from earlier lookups are not reused, because they may now belong to another ensemble, which would
     /// accept a new session.
-    func carrier(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError) -> Carrier {
+    func makeSessionTransport(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError) -> AnyTransport
+    {
         if let makeTransport { return .other(makeTransport()) }
         #if PORTABLE
         // Fail before resolving any names, so that a DNS error cannot hide the real cause.
@@ -65,21 +67,23 @@ extension SessionKeeper {
     /// - Parameters:
     ///   - hosts: The numeric addresses of the servers.
     ///   - identity: An existing session to take over, or `nil` to start a new one.
-    func makeNetworkTransport(to hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError) -> Carrier {
+    func makeNetworkTransport(to hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError)
+        -> AnyTransport
+    {
         #if PORTABLE
         throw .noCClient
         #else
-        .bridge(try bridge(hosts, identity: identity))
+        .cClient(try makeCClientTransport(hosts, identity: identity))
         #endif
     }
 
     /// Reports why a session could not be opened, and retries after `pause`.
     ///
     /// - Parameter isTransient: Whether `connect` should keep waiting, up to its timeout, instead of failing now.
-    func cannotOpen(_ error: ZooKeeperError, mayPass: Bool = false, retryAfter pause: Duration) {
+    func handleOpenFailure(_ error: ZooKeeperError, isTransient: Bool = false, retryAfter pause: Duration) {
         logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
-        core.withLock { $0.obstacle = error }
-        if !mayPass { failFirst(error) }
+        core.withLock { $0.openError = error }
+        if !isTransient { failFirstConnection(error) }
         retry(after: pause)
     }
 

@@ -19,7 +19,7 @@ extension SessionKeeper {
         let hasConnected = core.withLock { core -> Bool? in
             guard core.outage == nil else { return nil }
             core.outage = outage
-            return core.hasWorked
+            return core.hasFoundChroot
         }
         guard let hasConnected else { return }
         if hasConnected { logRoutine("lost the connection; reconnecting") }
@@ -28,7 +28,7 @@ extension SessionKeeper {
     }
 
     func endOutage(_ session: Session) {
-        guard let outage = core.withLock({ $0.outage.take() }), first.current != nil else { return }
+        guard let outage = core.withLock({ $0.outage.take() }), firstConnectionResult.current != nil else { return }
         logRoutine(
             "connected to a server",
             [
@@ -53,7 +53,7 @@ extension SessionKeeper {
                 return outage
             }
             guard let previous else { return }
-            if let descriptorShortage { failFirst(descriptorShortage) }
+            if let descriptorShortage { failFirstConnection(descriptorShortage) }
             for host in hosts where !previous.loggedHosts.contains(host) {
                 logger.report(.warning, "the DNS lookup of a server is slow", metadata: ["zookeeper.host": "\(host)"])
             }
@@ -67,7 +67,7 @@ extension SessionKeeper {
     }
 
     private var connectionFailures: [ConnectionFailure] {
-        currentSession?.carrier.network?.connectionFailures ?? []
+        currentSession?.transport.network?.connectionFailures ?? []
     }
 
     /// The error to report if the current session cannot connect because the process has no free file descriptor.
@@ -77,10 +77,10 @@ extension SessionKeeper {
 
     /// Returns the description of a timeout, followed by any known causes.
     func explaining(_ timeout: String) -> String {
-        let errors = core.withLock { [$0.obstacle, $0.rejection] }.compactMap { $0 }
+        let errors = core.withLock { [$0.openError, $0.rejection] }.compactMap { $0 }
         var causes = errors.map { "\($0.code): \($0.detail)" }
         causes += connectionFailures.map(\.description)
-        if core.withLock({ $0.outage != nil && $0.obstacle?.code != .hostNotFound }) {
+        if core.withLock({ $0.outage != nil && $0.openError?.code != .hostNotFound }) {
             causes += lookups.problems(of: servers.servers)
         }
         if let code = logOutlet.recentBusyCode { causes.append("\(code): \(code.advice)") }

@@ -19,7 +19,7 @@ extension SessionKeeper {
     /// Schedules a probe, which is opened only if the session is still disconnected after the delay.
     ///
     /// - Parameter epoch: The number of the connection that was lost.
-    func doubt(_ session: Session, epoch: UInt64) {
+    func scheduleProbe(_ session: Session, epoch: UInt64) {
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, weak session] in
             guard let self, let session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-scout") { self.openProbe(for: session, epoch) }
@@ -30,14 +30,14 @@ extension SessionKeeper {
         let (servers, credentials) = core.withLock { ($0.servers, $0.credentials) }
         guard
             let probe = try? Session(
-                over: carrier(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
+                over: makeSessionTransport(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
                 timeout: configuration.sessionTimeout,
                 credentials: credentials, logger: logger,
                 observer: { [weak self, weak session] probe, event in
                     guard let self, let session else { return }
                     probeChanged(probe, event, for: session, epoch)
                 })
-        else { return doubt(session, epoch: epoch) }
+        else { return scheduleProbe(session, epoch: epoch) }
         // The session may have reconnected during a slow DNS lookup.
         let isLate = !session.hasLostConnection(epoch)
         let previous = core.withLock { core -> Session? in
@@ -45,11 +45,11 @@ extension SessionKeeper {
             core.ending.removeAll { $0.closed.current != nil }
             core.ending.append(probe)
             guard !isLate else { return nil }
-            defer { core.scout = probe }
-            return core.scout
+            defer { core.probeSession = probe }
+            return core.probeSession
         }
         previous?.end(.closed)
-        catchUp(probe, openedWith: servers)
+        applyMissedUpdate(probe, openedWith: servers)
         if !session.hasLostConnection(epoch) || broadcast.state == .closed { probe.end(.closed) }
     }
 
@@ -60,16 +60,16 @@ extension SessionKeeper {
             // The servers may also have lost transactions that the probe has seen, and would then reject it too. Start
             // a new probe, which has seen none.
             probe.end(.closed)
-            doubt(session, epoch: epoch)
+            scheduleProbe(session, epoch: epoch)
         case .ended(let code) where code != .closed:
-            doubt(session, epoch: epoch)
+            scheduleProbe(session, epoch: epoch)
         case .ended, .shuttingDown: break
         }
     }
 
     /// Sends a request on the probe, because any service can accept a connection. Retries if the server is too busy.
     private func verifyProbe(_ probe: Session, _ connection: UInt64, for session: Session, _ epoch: UInt64) {
-        guard probe.link == .connected, probe.epoch == connection else { return }
+        guard probe.connectionStatus == .connected, probe.epoch == connection else { return }
         probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { [weak self] result in
             guard let self else { return }
             if result.isAnswer { return expireIfStillRejected(session, epoch, with: probe, connection) }
@@ -80,8 +80,8 @@ extension SessionKeeper {
     }
 
     /// Closes the probe. Call this when the client's session has reconnected or ended.
-    func recallScout() {
-        let probe = core.withLock { $0.scout.take() }
+    func closeProbe() {
+        let probe = core.withLock { $0.probeSession.take() }
         probe?.end(.closed)
     }
 
@@ -89,7 +89,9 @@ extension SessionKeeper {
     private func expireIfStillRejected(_ session: Session, _ epoch: UInt64, with probe: Session, _ connection: UInt64) {
         let handshakes = session.core.withLock { $0.handshakes }
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self] in
-            guard let self, session.hasLostConnection(epoch), probe.link == .connected, probe.epoch == connection else {
+            guard let self, session.hasLostConnection(epoch), probe.connectionStatus == .connected,
+                probe.epoch == connection
+            else {
                 return
             }
             // If a server accepted the session in the meantime, however briefly, the rejection is not permanent.
@@ -114,7 +116,7 @@ extension RequestResult {
     fileprivate var isAnswer: Bool {
         switch self {
         case .success: true
-        case .failure(let failure): failure.code.isAnswer
+        case .failure(let failure): failure.code.isServerResponse
         }
     }
 }

@@ -59,10 +59,10 @@ extension SessionKeeper {
             updates.applied = (number, addresses)
             let sessions = core.withLock { core in
                 core.servers = servers
-                return [core.session, core.scout]
+                return [core.session, core.probeSession]
             }
             lookups.keepOnly(servers.servers)
-            for session in sessions { session?.carrier.network?.setHosts(addresses, keepingOthers: false) }
+            for session in sessions { session?.transport.network?.setHosts(addresses, keepingOthers: false) }
         }
     }
 
@@ -72,15 +72,17 @@ extension SessionKeeper {
             guard isCurrent(servers) else { return }
             let known = updates.applied.addresses
             if updates.applied.number > 0 { updates.applied.addresses += addresses.filter { !known.contains($0) } }
-            for session in core.withLock({ [$0.session, $0.scout] }) { session?.carrier.network?.addHosts(addresses) }
+            for session in core.withLock({ [$0.session, $0.probeSession] }) {
+                session?.transport.network?.addHosts(addresses)
+            }
         }
     }
 
     /// Gives a new session the addresses from any update that took effect while it was being opened.
-    func catchUp(_ session: Session, openedWith servers: ConnectString) {
+    func applyMissedUpdate(_ session: Session, openedWith servers: ConnectString) {
         updates.withLock { updates in
             if self.servers != servers {
-                session.carrier.network?.setHosts(updates.applied.addresses, keepingOthers: false)
+                session.transport.network?.setHosts(updates.applied.addresses, keepingOthers: false)
             }
         }
     }
@@ -91,9 +93,9 @@ extension SessionKeeper {
     ///
     /// - Parameter epoch: The number of the connection that was lost, or 0 before the first connection. Losing a later
     ///   connection starts a separate series of lookups.
-    func lookAgain(_ session: Session, epoch: UInt64) {
+    func scheduleDNSRefresh(_ session: Session, epoch: UInt64) {
         // An in-memory ensemble has no addresses.
-        guard session.carrier.network != nil else { return }
+        guard session.transport.network != nil else { return }
         TimerThread.shared.schedule(at: .now + max(.seconds(1), session.timeout / 6)) { [weak self, weak session] in
             guard let self, let session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-resolve") {
@@ -101,14 +103,14 @@ extension SessionKeeper {
                 let resolution = Resolution(servers.servers, self.lookups)
                 resolution.run { session.hasLostConnection(epoch) && self.servers == servers }
                 self.follow(resolution, of: servers, for: session, epoch: epoch)
-                self.lookAgain(session, epoch: epoch)
+                self.scheduleDNSRefresh(session, epoch: epoch)
             }
         }
     }
 
     /// Gives `session` the addresses that `resolution` has found, and those that it finds later.
     func follow(_ resolution: Resolution, of servers: ConnectString, for session: Session, epoch: UInt64) {
-        guard session.carrier.network != nil else { return }
+        guard session.transport.network != nil else { return }
         resolution.follow { [weak self, weak session] resolution in
             guard let self, let session else { return }
             updates.withLock { _ in
@@ -117,12 +119,12 @@ extension SessionKeeper {
                 // Keep the previous addresses after a partial result, because a failed lookup does not mean that the
                 // server was removed.
                 let (isPartial, addresses) = (!resolution.isComplete, resolution.addresses)
-                for target in [session, core.withLock(\.scout)].compactMap({ $0 }) {
+                for target in [session, core.withLock(\.probeSession)].compactMap({ $0 }) {
                     // Replace the addresses only while disconnected, so that an established connection is not dropped.
-                    if session.hasLostConnection(epoch), target.link != .connected {
-                        target.carrier.network?.setHosts(addresses, keepingOthers: isPartial)
+                    if session.hasLostConnection(epoch), target.connectionStatus != .connected {
+                        target.transport.network?.setHosts(addresses, keepingOthers: isPartial)
                     } else {
-                        target.carrier.network?.addHosts(addresses)
+                        target.transport.network?.addHosts(addresses)
                     }
                 }
             }
@@ -135,14 +137,14 @@ extension SessionKeeper {
     private func retryUnresolvedNames() {
         guard !lookups.unresolved(of: servers.servers).isEmpty else { return }
         let isScheduled = core.withLock { core in
-            defer { core.retriesNames = true }
-            return core.retriesNames
+            defer { core.isDNSRetryScheduled = true }
+            return core.isDNSRetryScheduled
         }
         guard !isScheduled else { return }
         TimerThread.shared.schedule(at: .now + configuration.sessionTimeout) { [weak self] in
             guard let self, broadcast.state != .closed else { return }
             DetachedThread.start("zk-resolve") { [self] in
-                core.withLock { $0.retriesNames = false }
+                core.withLock { $0.isDNSRetryScheduled = false }
                 for server in lookups.unresolved(of: servers.servers) {
                     lookups.lookUp(server) { [weak self] result in
                         self?.add(result.addresses) { $0.servers.contains(server) }
@@ -167,6 +169,6 @@ extension SessionKeeper {
 extension Session {
     /// Returns whether the session has been disconnected ever since connection number `epoch`.
     func hasLostConnection(_ epoch: UInt64) -> Bool {
-        (link == .suspended || link == .connecting) && self.epoch == epoch
+        (connectionStatus == .suspended || connectionStatus == .connecting) && self.epoch == epoch
     }
 }

@@ -8,7 +8,7 @@ extension SessionKeeper {
     ///
     /// A connection alone is not enough, because any service can accept one and send bytes that the C client mistakes
     /// for a ZooKeeper handshake. A request is also the only way to detect a missing chroot.
-    func probe(_ session: Session, epoch: UInt64) {
+    func verifySession(_ session: Session, epoch: UInt64) {
         // An unresponsive connection is closed within the session timeout, so use that as the deadline instead of the
         // configured request timeout.
         session.submit(.exists(.root, watch: nil), deadline: .now + session.timeout) {
@@ -29,26 +29,28 @@ extension SessionKeeper {
                 // Also log the error. A client that connects in the background throws none, and would take its locks
                 // under the wrong chroot.
                 logger.report(.error, "the client's chroot does not exist", metadata: ["zookeeper.error": "\(error)"])
-                if core.withLock(\.hasWorked) {
+                if core.withLock(\.hasFoundChroot) {
                     session.ensureExists(.root, data: [], acl: [.open], deadline: .now + session.timeout) { _ in }
                 }
-                failFirst(error)
+                failFirstConnection(error)
                 markEstablished(session)
             case .failure:
                 // If the connection was lost, the next one is verified when it opens. Otherwise the server was too
                 // busy, so retry.
                 TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self, weak session] in
-                    guard let self, let session, session.epoch == epoch, session.link == .connected else { return }
-                    if core.withLock({ $0.answered !== session }) { probe(session, epoch: epoch) }
+                    guard let self, let session, session.epoch == epoch, session.connectionStatus == .connected else {
+                        return
+                    }
+                    if core.withLock({ $0.establishedSession !== session }) { verifySession(session, epoch: epoch) }
                 }
             }
         }
     }
 
     private func completeConnect(_ session: Session) {
-        core.withLock { $0.hasWorked = true }
+        core.withLock { $0.hasFoundChroot = true }
         markEstablished(session)
-        first.resolve(.success(()))
+        firstConnectionResult.resolve(.success(()))
     }
 
     private func markEstablished(_ session: Session) {
@@ -56,9 +58,9 @@ extension SessionKeeper {
         // "connected" state need the session.
         adopt(session)
         core.withLock { core in
-            core.answered = session
+            core.establishedSession = session
             core.rejection = nil
-            core.refusals = 0
+            core.rejectionCount = 0
             core.lostConnections = 0
         }
         advance(to: .connected, session)

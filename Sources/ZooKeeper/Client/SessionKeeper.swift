@@ -15,36 +15,36 @@ final class SessionKeeper: Sendable {
         var accepted: [Credential] = []
         /// The requests that are waiting for a session, in order.
         var waiting: [Waiter] = []
-        var places: UInt64 = 0
+        var lastWaiterID: UInt64 = 0
         /// The session whose first request has received a response.
-        var answered: Session?
+        var establishedSession: Session?
         /// Set while a session is being opened. Resolves to the session, or to `nil` if that fails.
         var opening: Promise<Session?>?
         /// Like `opening`, but for a second handle that takes over a session to close it on the servers.
-        var farewell: Promise<Session?>?
+        var pendingTakeover: Promise<Session?>?
         /// The credentials that calls of `authenticate` are trying to present; see ``offer(_:)``.
         var offered: [Credential] = []
         /// Why the most recent session could not be opened, or `nil` once a session has been opened.
-        var obstacle: ZooKeeperError?
+        var openError: ZooKeeperError?
         /// Why the most recent session was rejected before any request succeeded, or `nil` once a server has responded.
         var rejection: ZooKeeperError?
         /// Whether the next session is waiting for its first address.
         var isResolving = false
         /// Whether a timer is scheduled to retry the unresolved host names.
-        var retriesNames = false
+        var isDNSRetryScheduled = false
         /// Set while the client has no usable connection.
         var outage: Outage?
         /// Whether any session has confirmed that the chroot exists.
-        var hasWorked = false
+        var hasFoundChroot = false
         /// Set while the parent znodes of the chroot are being recreated.
-        var makingParentsOfRoot: Task<RequestFailure?, Never>?
+        var chrootParentCreation: Task<RequestFailure?, Never>?
         /// A second session that checks whether the servers are available while the client's own session is
         /// disconnected.
-        var scout: Session?
+        var probeSession: Session?
         /// The number of consecutive connections that were lost without a response.
         var lostConnections = 0
         /// The number of consecutive sessions that ended without a response.
-        var refusals = 0
+        var rejectionCount = 0
         /// Sessions that have ended but whose threads may still be running.
         var ending: [Session] = []
         var shutdownStage: ShutdownStage?
@@ -60,9 +60,9 @@ final class SessionKeeper: Sendable {
     let updates = Locked(Updates())
     let metrics = ClientMetrics()
     let broadcast: StateBroadcast
-    let logOutlet: LogOutlet
+    let logOutlet: LogSink
     /// The outcome of the first connection.
-    let first = Promise<Result<Void, ZooKeeperError>>()
+    let firstConnectionResult = Promise<Result<Void, ZooKeeperError>>()
     /// Resolves once the client is closed and the last of its threads has ended.
     let finished = Promise<Void>()
 
@@ -70,17 +70,17 @@ final class SessionKeeper: Sendable {
         _ configuration: ZooKeeperClient.Configuration,
         _ servers: ConnectString,
         makeTransport: (@Sendable () -> any Transport)? = nil,
-        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.Answer = HostResolver.resolve
+        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.LookupResult = HostResolver.resolve
     ) {
         self.configuration = configuration
         broadcast = StateBroadcast(metrics)
-        logOutlet = LogOutlet(configuration.logger)
+        logOutlet = LogSink(configuration.logger)
         self.makeTransport = makeTransport
         lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
         core = Locked(Core(servers: servers, credentials: configuration.credentials))
         let pause = Duration.milliseconds(100)
         if !DetachedThread.startNow("zk-open", { self.open(retryAfter: pause) }) {
-            cannotOpen(.threadShortage, retryAfter: pause)
+            handleOpenFailure(.threadShortage, retryAfter: pause)
         }
     }
 
@@ -127,10 +127,10 @@ final class SessionKeeper: Sendable {
         let (now, id) = core.withLock { core -> (Result<Session, ZooKeeperError>?, UInt64?) in
             if let session = core.session { return (.success(session), nil) }
             if broadcast.state == .closed { return (.failure(ZooKeeperError(.closed, operation: "connect")), nil) }
-            if let error = core.lastingRejection { return (.failure(error), nil) }
-            core.places += 1
-            core.waiting.append((core.places, handler))
-            return (nil, core.places)
+            if let error = core.permanentRejection { return (.failure(error), nil) }
+            core.lastWaiterID += 1
+            core.waiting.append((core.lastWaiterID, handler))
+            return (nil, core.lastWaiterID)
         }
         if let now { handler(now) }
         return id
@@ -151,7 +151,9 @@ final class SessionKeeper: Sendable {
     /// sent on it.
     func remember(_ credential: Credential, acceptedIn session: Session) -> Result<Void, RequestFailure> {
         core.withLock { core in
-            if case .ended(let code) = session.link { return .failure(RequestFailure(code, wasNeverSent: true)) }
+            if case .ended(let code) = session.connectionStatus {
+                return .failure(RequestFailure(code, wasNeverSent: true))
+            }
             if !core.credentials.contains(credential) { core.credentials.append(credential) }
             if !core.accepted.contains(credential) { core.accepted.append(credential) }
             return .success(())
@@ -163,7 +165,7 @@ final class SessionKeeper: Sendable {
     func adopt(_ session: Session) {
         let waiting = core.withLock { core -> [Waiter]? in
             guard broadcast.state != .closed else { return nil }
-            if case .ended = session.link { return nil }
+            if case .ended = session.connectionStatus { return nil }
             core.session = session
             defer { core.waiting = [] }
             return core.waiting
@@ -177,10 +179,10 @@ final class SessionKeeper: Sendable {
 
     func sessionChanged(_ session: Session, _ event: Session.Event) {
         if case .shuttingDown = event { return }
-        if event != .suspended { recallScout() }
+        if event != .suspended { closeProbe() }
         switch event {
         case .connected(let epoch):
-            if epoch == 1, let warning = configuration.warning(aboutAgreedTimeout: session.timeout) {
+            if epoch == 1, let warning = configuration.warning(forNegotiatedTimeout: session.timeout) {
                 logger.report(
                     .warning, "\(warning)",
                     metadata: [
@@ -188,17 +190,17 @@ final class SessionKeeper: Sendable {
                         "zookeeper.timeout.agreed": "\(session.timeout)",
                     ])
             }
-            let isEstablished = core.withLock { $0.answered === session }
-            isEstablished ? advance(to: .connected, session) : probe(session, epoch: epoch)
+            let isEstablished = core.withLock { $0.establishedSession === session }
+            isEstablished ? advance(to: .connected, session) : verifySession(session, epoch: epoch)
         case .suspended:
-            session.carrier.network?.useSpareHosts()
+            session.transport.network?.applyDeferredHosts()
             advance(to: .suspended, session)
             beginOutage()
-            lostConnection(session)
-            lookAgain(session, epoch: session.epoch)
-            doubt(session, epoch: session.epoch)
+            handleLostConnection(session)
+            scheduleDNSRefresh(session, epoch: session.epoch)
+            scheduleProbe(session, epoch: session.epoch)
         case .shuttingDown: break
-        case .ended(let code): ended(session, code)
+        case .ended(let code): handleSessionEnd(session, code)
         }
     }
 

@@ -26,7 +26,7 @@ final class StateBroadcast: Sendable {
             return (last, subscribers)
         }
         guard let (last, subscribers) = change else { return false }
-        metrics?.changed(from: last, to: state)
+        metrics?.recordStateChange(from: last, to: state)
         for subscriber in subscribers {
             subscriber.yield(state)
             if state == .closed { subscriber.finish() }

@@ -7,7 +7,7 @@ extension ZooKeeperClient {
     ///   the `admin` permission, or one of the errors common to all requests (see ``ZooKeeperClient``).
     public func acl(of path: NodePath) async throws(ZooKeeperError) -> (acl: [ACL], stat: Stat) {
         let request = Request.getACL(path)
-        guard case .acl(let acl, let stat) = try await perform(request) else { throw unexpected(request) }
+        guard case .acl(let acl, let stat) = try await perform(request) else { throw unexpectedResponse(request) }
         return (acl, stat)
     }
 
@@ -35,7 +35,7 @@ extension ZooKeeperClient {
         // Skip duplicates, because the C client stores every credential and resends all of them on each reconnect.
         if state != .closed, keeper.core.withLock({ $0.accepted.contains(credential) }) { return }
         let request = Request.authenticate(credential)
-        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
+        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
         keeper.offer(credential)
         defer { keeper.withdraw(credential) }
         try await perform(request.operation, request.path, mayRepeat: false) {

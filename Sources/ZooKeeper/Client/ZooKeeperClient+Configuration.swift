@@ -42,8 +42,8 @@ extension ZooKeeperClient {
         /// timeout. If `nil`, the margin is 1/20 of the session timeout.
         public var stopMargin: Duration?
 
-        /// See ``Session/LeaseSettings/leastForHolder``.
-        package var leastForHolder = Duration.zero
+        /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
+        package var minimumLeaseForHolder = Duration.zero
 
         /// The credentials that the client presents at the start of every session, before any other request.
         public var credentials: [Credential] = []
@@ -68,12 +68,12 @@ extension ZooKeeperClient {
             settings.clock.drift = clockDrift
             settings.clock.tick = tickTime
             settings.stopMargin = stopMargin
-            settings.leastForHolder = leastForHolder
+            settings.minimumLeaseForHolder = minimumLeaseForHolder
             return settings
         }
 
         /// Returns a warning if the negotiated session timeout may be shorter than four ticks.
-        func warning(aboutAgreedTimeout agreed: Duration) -> String? {
+        func warning(forNegotiatedTimeout agreed: Duration) -> String? {
             let risk = "Leases need four ticks; with fewer, two clients can hold a lock at the same time."
             if let tickTime {
                 guard agreed / 4 < tickTime else { return nil }
@@ -88,7 +88,7 @@ extension ZooKeeperClient {
         /// Validates the settings and parses ``servers``.
         ///
         /// - Throws: ``ZooKeeperError/Code/invalidTimeout`` or ``ZooKeeperError/Code/invalidConnectString``.
-        func checked() throws(ZooKeeperError) -> ConnectString {
+        func validatedConnectString() throws(ZooKeeperError) -> ConnectString {
             func outOfRange(_ detail: String) -> ZooKeeperError {
                 ZooKeeperError(.invalidTimeout, operation: "connect", detail: detail)
             }
@@ -113,9 +113,9 @@ extension ZooKeeperClient {
                         "the stop margin must be between zero and 1/4 of the session timeout, but is \(stopMargin)")
                 }
             }
-            if let error = tls?.flaw { throw error }
+            if let error = tls?.validationError { throw error }
             for credential in credentials {
-                if let error = credential.flaw { throw error }
+                if let error = credential.validationError { throw error }
             }
             return try ConnectString(servers)
         }
@@ -123,6 +123,6 @@ extension ZooKeeperClient {
         /// Validates the settings before a client connects.
         ///
         /// - Throws: ``ZooKeeperError/Code/invalidTimeout`` or ``ZooKeeperError/Code/invalidConnectString``.
-        package func check() throws(ZooKeeperError) { _ = try checked() }
+        package func validate() throws(ZooKeeperError) { _ = try validatedConnectString() }
     }
 }

@@ -5,8 +5,8 @@ extension ZooKeeperClient {
 
     /// Applies a deadline to all requests that `body` makes. Each request fails with `requestTimedOut` at `deadline`,
     /// or when its request timeout expires if that is earlier.
-    package static func answering<R>(
-        by deadline: ContinuousClock.Instant?, _ body: () async throws(ZooKeeperError) -> R
+    package static func withDeadline<R>(
+        _ deadline: ContinuousClock.Instant?, _ body: () async throws(ZooKeeperError) -> R
     ) async throws(ZooKeeperError) -> R {
         guard let deadline else { return try await body() }
         let result = await $deadline.withValue(deadline) { () async -> Result<R, ZooKeeperError> in
@@ -35,7 +35,7 @@ extension ZooKeeperClient {
         transaction.set(node, data: [])
         transaction.delete(node)
         let request = Request.commit(transaction.operations)
-        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
+        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
         let (reply, begin) = try await perform(request.operation, parent, mayRepeat: true) {
             session, deadline in
             let begin = ContinuousClock.now
@@ -43,7 +43,7 @@ extension ZooKeeperClient {
         }
         guard case .committed(let results) = reply,
             let stat = results.lazy.compactMap({ if case .set(let stat) = $0 { stat } else { nil } }).first
-        else { throw unexpected(request) }
-        serverClock.note(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin)
+        else { throw unexpectedResponse(request) }
+        serverClock.record(.init(zxid: stat.mzxid, time: stat.mtime), sentAt: begin)
     }
 }

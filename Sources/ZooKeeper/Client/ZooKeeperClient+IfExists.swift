@@ -47,7 +47,7 @@ extension ZooKeeperClient {
             try await delete(path, version: version)
         } catch {
             if error.code == .noNode { return }
-            guard try await look(at: path, afterLosing: error) == nil else { throw error }
+            guard try await readBack(path, after: error) == nil else { throw error }
         }
     }
 
@@ -103,8 +103,8 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `loss`, unless it is a lost connection or an expired session with an unknown outcome. Also throws
     ///   `loss` if the read fails.
-    func look(
-        at path: NodePath, afterLosing loss: ZooKeeperError
+    func readBack(
+        _ path: NodePath, after loss: ZooKeeperError
     ) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat)? {
         guard loss.outcomeIsUnknown, loss.code == .connectionLost || loss.code == .sessionExpired else { throw loss }
         do throws(ZooKeeperError) {

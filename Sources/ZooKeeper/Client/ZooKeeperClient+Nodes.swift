@@ -15,7 +15,9 @@ extension ZooKeeperClient {
         acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) -> (path: NodePath, stat: Stat) {
         let request = Request.create(path, data: data, mode: mode, acl: acl)
-        guard case .created(let created, let stat) = try await perform(request) else { throw unexpected(request) }
+        guard case .created(let created, let stat) = try await perform(request) else {
+            throw unexpectedResponse(request)
+        }
         return (created, stat)
     }
 
@@ -35,19 +37,19 @@ extension ZooKeeperClient {
     public func ensureExists(
         _ path: NodePath, mode: CreateMode = .container, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
-        let request = Request.create(path, data: [], mode: mode.atRoot(path), acl: acl)
+        let request = Request.create(path, data: [], mode: mode.adjusted(for: path), acl: acl)
         do throws(ZooKeeperError) {
             _ = try await perform(request, mayRepeat: !mode.isSequential)
         } catch  where error.code == .nodeExists {
             return
         } catch  where error.code == .noNode {
             guard let parent = path.parent else {
-                if let failure = await keeper.makeParentsOfRoot(by: .now + configuration.requestTimeout) {
+                if let failure = await keeper.createChrootParents(by: .now + configuration.requestTimeout) {
                     throw failure.error(operation: "create", path: path)
                 }
                 return try await ensureExists(path, mode: mode, acl: acl)
             }
-            try await ensureExists(parent, mode: mode.ofParents)
+            try await ensureExists(parent, mode: mode.parentMode)
             try await ensureExists(path, mode: mode, acl: acl)
         }
     }
@@ -58,7 +60,7 @@ extension ZooKeeperClient {
     ///   requests (see ``ZooKeeperClient``).
     public func get(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat) {
         let request = Request.get(path, watch: nil)
-        guard case .data(let data, let stat) = try await perform(request) else { throw unexpected(request) }
+        guard case .data(let data, let stat) = try await perform(request) else { throw unexpectedResponse(request) }
         return (data, stat)
     }
 
@@ -73,7 +75,7 @@ extension ZooKeeperClient {
     @discardableResult
     public func set(_ path: NodePath, data: [UInt8], version: Int32? = nil) async throws(ZooKeeperError) -> Stat {
         let request = Request.set(path, data: data, version: version)
-        guard case .stat(let stat) = try await perform(request) else { throw unexpected(request) }
+        guard case .stat(let stat) = try await perform(request) else { throw unexpectedResponse(request) }
         return stat
     }
 
@@ -85,7 +87,7 @@ extension ZooKeeperClient {
     public func exists(_ path: NodePath) async throws(ZooKeeperError) -> Stat? {
         let request = Request.exists(path, watch: nil)
         do throws(ZooKeeperError) {
-            guard case .stat(let stat) = try await perform(request) else { throw unexpected(request) }
+            guard case .stat(let stat) = try await perform(request) else { throw unexpectedResponse(request) }
             return stat
         } catch  where error.code == .noNode {
             return nil
@@ -105,7 +107,9 @@ extension ZooKeeperClient {
     /// - Throws: Any error thrown by ``children(_:)``.
     public func childrenAndStat(_ path: NodePath) async throws(ZooKeeperError) -> (names: [String], stat: Stat) {
         let request = Request.children(path, watch: nil)
-        guard case .children(let names, let stat) = try await perform(request) else { throw unexpected(request) }
+        guard case .children(let names, let stat) = try await perform(request) else {
+            throw unexpectedResponse(request)
+        }
         return (names, stat)
     }
 
@@ -130,7 +134,7 @@ extension ZooKeeperClient {
         if transaction.isEmpty { return [] }
         let request = Request.commit(transaction.operations)
         do throws(ZooKeeperError) {
-            guard case .committed(let results) = try await perform(request) else { throw unexpected(request) }
+            guard case .committed(let results) = try await perform(request) else { throw unexpectedResponse(request) }
             return results
         } catch {
             guard let index = error.failedOperation else { throw error }
@@ -147,8 +151,8 @@ extension ZooKeeperClient {
     ///
     /// - Parameter mayRepeat: Whether the request is safe to send twice, or `nil` to use the default for its type.
     func perform(_ request: Request, mayRepeat: Bool? = nil) async throws(ZooKeeperError) -> Reply {
-        if let error = request.flaw(prefixLength: keeper.prefixLength) { throw error }
-        let mayRepeat = mayRepeat ?? request.mayRepeat
+        if let error = request.validationError(prefixLength: keeper.prefixLength) { throw error }
+        let mayRepeat = mayRepeat ?? request.isSafeToRetry
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
             await session.perform(request, deadline: deadline)
@@ -188,7 +192,7 @@ extension ZooKeeperClient {
         }
     }
 
-    func unexpected(_ request: Request) -> ZooKeeperError {
+    func unexpectedResponse(_ request: Request) -> ZooKeeperError {
         ZooKeeperError(
             .internalInconsistency, operation: request.operation, path: request.path,
             detail: "the response type does not match the request")

@@ -21,7 +21,7 @@ extension ZooKeeperClient {
     public static func createRoot(
         _ configuration: Configuration, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
-        var servers = try configuration.checked()
+        var servers = try configuration.validatedConnectString()
         let root = servers.chroot
         guard root != .root else { return }
         servers.chroot = .root

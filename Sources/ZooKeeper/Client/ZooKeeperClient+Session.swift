@@ -18,7 +18,7 @@ extension ZooKeeperClient {
 
     /// Returns the data of a znode, or `nil` if it cannot be read within `limit`.
     package func data(of path: NodePath, within limit: Duration) async -> [UInt8]? {
-        guard let session = keeper.currentSession, session.link == .connected,
+        guard let session = keeper.currentSession, session.connectionStatus == .connected,
             case .success(.data(let data, _)) = await session.perform(.get(path, watch: nil), deadline: .now + limit)
         else { return nil }
         return data
@@ -48,7 +48,7 @@ extension ZooKeeperClient {
     /// - Throws: ``ZooKeeperError`` if there is no session, if the second handle cannot be created, or if the ensemble
     ///   does not respond in time. The code is `cancelled` if the calling task is cancelled.
     private func closeSessionOnServers() async throws(ZooKeeperError) {
-        guard let session = keeper.currentSession, let transport = session.carrier.network,
+        guard let session = keeper.currentSession, let transport = session.transport.network,
             let identity = transport.identity
         else {
             throw ZooKeeperError(.sessionExpired, operation: "expire", detail: "there is no session")
@@ -56,11 +56,11 @@ extension ZooKeeperClient {
         let deadline = ContinuousClock.now + .seconds(30)
         // Two connected handles would keep taking the session from each other, and the close request could be lost.
         // Keep this handle disconnected until the session has ended.
-        transport.sendAway()
-        defer { transport.callBack() }
-        await session.connectionEnds(by: deadline)
+        transport.suspendConnection()
+        defer { transport.resumeConnection() }
+        await session.waitForDisconnect(until: deadline)
         while ContinuousClock.now < deadline {
-            if case .ended = session.link { return }
+            if case .ended = session.connectionStatus { return }
             if Task.isCancelled { throw ZooKeeperError(.cancelled, operation: "expire") }
             let didExpire = Promise<Bool>()
             let takeover = try keeper.session(takingOver: identity, at: transport.hosts.shuffled()) { takeover, event in

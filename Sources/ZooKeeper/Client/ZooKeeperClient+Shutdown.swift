@@ -12,7 +12,7 @@ extension ZooKeeperClient {
     /// clients from acquiring a lock while its holder is still stopping. The client waits for at most one
     /// ``sessionTimeout``.
     public func run() async {
-        await ServiceShutdown.whileObserved {
+        await ServiceShutdown.observe {
             _ = await keeper.finished.valueUnlessCancelled()
         } onShutdown: { [self] in
             Task { await shutDown() }

@@ -37,7 +37,7 @@ extension ZooKeeperClient {
                 if try await createIfMissing(path, data: data, acl: acl) { return }
             }
         } catch {
-            guard try await look(at: path, afterLosing: error)?.data == data else { throw error }
+            guard try await readBack(path, after: error)?.data == data else { throw error }
         }
     }
 
@@ -88,7 +88,7 @@ extension ZooKeeperClient {
         } catch {
             if error.code == .badVersion || error.code == .noNode { return false }
             // Retry only if the znode is unchanged. A new version could come from this write or from another client's.
-            guard let current = try await look(at: path, afterLosing: error), current.stat.czxid == previous.czxid,
+            guard let current = try await readBack(path, after: error), current.stat.czxid == previous.czxid,
                 current.stat.version == previous.version
             else { throw error }
             return false

@@ -5,7 +5,7 @@ extension ZooKeeperClient {
     public func getAndWatch(_ path: NodePath) async throws(ZooKeeperError) -> (data: [UInt8], stat: Stat, watch: Watch)
     {
         let (reply, watch) = try await performAndWatch(path, .get) { .get(path, watch: $0) }
-        guard case .data(let data, let stat) = reply else { throw unexpected(.get(path, watch: nil)) }
+        guard case .data(let data, let stat) = reply else { throw unexpectedResponse(.get(path, watch: nil)) }
         return (data, stat, watch)
     }
 
@@ -26,7 +26,7 @@ extension ZooKeeperClient {
     /// - Throws: Any error thrown by ``children(_:)``, or `tooManyWatches`. If this method throws, no watch is set.
     public func childrenAndWatch(_ path: NodePath) async throws(ZooKeeperError) -> (names: [String], watch: Watch) {
         let (reply, watch) = try await performAndWatch(path, .children) { .children(path, watch: $0) }
-        guard case .children(let names, _) = reply else { throw unexpected(.children(path, watch: nil)) }
+        guard case .children(let names, _) = reply else { throw unexpectedResponse(.children(path, watch: nil)) }
         return (names, watch)
     }
 
@@ -77,7 +77,7 @@ public final class Watch: Sendable {
     }
 
     deinit {
-        session.forgetWatch(id)
+        session.unsubscribe(from: id)
     }
 
     /// Waits for the watch to fire and returns the event. Any number of tasks can call this method, even after the

@@ -31,7 +31,7 @@ public final class ZooKeeperClient: Sendable {
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
     ) throws(ZooKeeperError) {
         self.configuration = configuration
-        keeper = SessionKeeper(configuration, try configuration.checked(), makeTransport: makeTransport)
+        keeper = SessionKeeper(configuration, try configuration.validatedConnectString(), makeTransport: makeTransport)
     }
 
     deinit {

@@ -66,7 +66,7 @@ public struct ACL: Hashable, Sendable {
 
     /// The reason why the entry can never match a client, or `nil` if the servers may accept it. The message omits the
     /// ID, which may contain a password.
-    var flaw: String? {
+    var validationError: String? {
         if scheme.utf8.contains(0) || id.utf8.contains(0) {
             return "the scheme and the ID must not contain a NUL character"
         }
@@ -84,7 +84,7 @@ public struct ACL: Hashable, Sendable {
 
 extension [ACL] {
     /// The union of the permissions of all entries, regardless of which identities they apply to.
-    var granted: ACL.Permissions { reduce(into: []) { $0.formUnion($1.permissions) } }
+    var grantedPermissions: ACL.Permissions { reduce(into: []) { $0.formUnion($1.permissions) } }
 }
 
 extension ACL.Permissions {

@@ -21,7 +21,7 @@ public struct Credential: Hashable, Sendable {
         Credential(scheme: "digest", data: [UInt8]("\(user):\(password)".utf8))
     }
 
-    var flaw: ZooKeeperError? {
+    var validationError: ZooKeeperError? {
         guard !scheme.isEmpty, !scheme.utf8.contains(0) else {
             return ZooKeeperError(
                 .invalidArgument, operation: "authenticate", detail: "the scheme is empty or contains a NUL character")

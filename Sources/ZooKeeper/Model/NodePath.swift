@@ -19,7 +19,7 @@ public struct NodePath: Hashable, Sendable {
     ///
     /// - Throws: ``ZooKeeperError/Code/invalidPath``, with a description of the problem and its position in the string.
     public init(_ string: String) throws(ZooKeeperError) {
-        if let reason = NodePath.flaw(in: string) {
+        if let reason = NodePath.validationError(in: string) {
             throw ZooKeeperError(.invalidPath, operation: "check path", detail: reason)
         }
         self.string = string

@@ -23,7 +23,7 @@ public struct TLS: Hashable, Sendable {
         self.keyPassword = keyPassword
     }
 
-    var flaw: ZooKeeperError {
+    var validationError: ZooKeeperError {
         guard !authorityFile.isEmpty, !certificateFile.isEmpty, !keyFile.isEmpty else {
             return ZooKeeperError(
                 .invalidArgument, operation: "connect",

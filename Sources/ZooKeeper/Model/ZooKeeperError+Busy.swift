@@ -9,7 +9,7 @@ extension ZooKeeperError.Code {
     }
 
     /// Whether the error is temporary, so that the request is worth retrying in the same session.
-    package var isPassing: Bool { isBusy || self == .connectionLost || self == .requestTimedOut }
+    package var isTransient: Bool { isBusy || self == .connectionLost || self == .requestTimedOut }
 }
 
 extension ZooKeeperError {

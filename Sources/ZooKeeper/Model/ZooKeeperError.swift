@@ -81,6 +81,6 @@ extension ZooKeeperError: CustomStringConvertible {
         if !detail.isEmpty { text += ": \(detail)" }
         if outcomeIsUnknown { text += "; whether the server executed it is unknown" }
         // Sanitize the text, because the detail may quote data written by other clients.
-        return text.plain
+        return text.sanitized
     }
 }

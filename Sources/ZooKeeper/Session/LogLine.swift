@@ -69,7 +69,7 @@ struct LogThrottle {
 }
 
 /// Receives the C client's log lines for one client, across all of that client's sessions.
-final class LogOutlet: Sendable {
+final class LogSink: Sendable {
     let logger: Logger
     private let throttle = Locked(LogThrottle())
     /// The most recent temporary rejection by a server, and the time at which such a rejection was last logged.
@@ -79,13 +79,13 @@ final class LogOutlet: Sendable {
         self.logger = logger
     }
 
-    func wants(_ line: String) -> Bool { LogLine.level(of: line) >= logger.logLevel }
+    func isEnabled(for line: String) -> Bool { LogLine.level(of: line) >= logger.logLevel }
     func admits() -> Bool { throttle.withLock { $0.admits(at: .now) } }
     func takeSuppressed() -> Int { throttle.withLock { $0.takeSuppressed() } }
 
     /// Logs that a server rejects requests temporarily, at most once every ten seconds. Recipes retry such requests, so
     /// their callers see only a delay or a timeout.
-    func serverIsBusy(_ code: ZooKeeperError.Code) {
+    func reportBusyServer(_ code: ZooKeeperError.Code) {
         let now = Uptime.now
         let isDue = busy.withLock { busy in
             let recent = busy.flatMap { now - $0.logged < LogThrottle.pause ? $0.logged : nil }

@@ -10,7 +10,7 @@ protocol NetworkTransport: Transport {
     var connectionFailures: [ConnectionFailure] { get }
 
     /// The rate-limited log of the client that owns this transport.
-    var log: LogOutlet { get }
+    var log: LogSink { get }
 
     /// Replaces the numeric addresses. The transport may move to another server to balance the load.
     ///
@@ -21,13 +21,13 @@ protocol NetworkTransport: Transport {
     func addHosts(_ addresses: [String])
 
     /// Starts using the addresses that ``addHosts(_:)`` deferred, unless the transport is connected.
-    func useSpareHosts()
+    func applyDeferredHosts()
 
     /// Drops the connection, and stays disconnected until a matching call of ``resumeConnection()``.
-    func sendAway()
+    func suspendConnection()
 
     /// Balances one call of ``suspendConnection()``.
-    func callBack()
+    func resumeConnection()
 }
 
 /// The ID and password of a session, with which a second transport can take the session over.

@@ -81,7 +81,7 @@ package struct RequestFailure: Error, Hashable, Sendable {
 
     /// Returns a copy of a `notAuthorized` failure whose detail specifies the missing permission, which servers do not
     /// report. Any other failure, or one that already has a detail, is returned unchanged.
-    package func lacking(_ permission: String, on path: NodePath?) -> RequestFailure {
+    package func requiringPermission(_ permission: String, on path: NodePath?) -> RequestFailure {
         guard code == .notAuthorized, detail.isEmpty else { return self }
         var failure = self
         failure.detail = "the permission '\(permission)' is missing" + (path.map { " on \($0)" } ?? "")
@@ -93,12 +93,12 @@ package struct RequestFailure: Error, Hashable, Sendable {
         switch code {
         case .notAuthorized:
             switch operation {
-            case "create": lacking("create", on: path?.parent).detail
-            case "delete": lacking("delete", on: path?.parent).detail
-            case "get", "children", "watch", "check": lacking("read", on: path).detail
-            case "set": lacking("write", on: path).detail
-            case "set ACL": lacking("admin", on: path).detail
-            case "get ACL": lacking("read' or 'admin", on: path).detail
+            case "create": requiringPermission("create", on: path?.parent).detail
+            case "delete": requiringPermission("delete", on: path?.parent).detail
+            case "get", "children", "watch", "check": requiringPermission("read", on: path).detail
+            case "set": requiringPermission("write", on: path).detail
+            case "set ACL": requiringPermission("admin", on: path).detail
+            case "get ACL": requiringPermission("read' or 'admin", on: path).detail
             default: code.advice
             }
         default: code.advice

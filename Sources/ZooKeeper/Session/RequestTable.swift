@@ -163,5 +163,5 @@ package struct RequestID: Hashable, Sendable {
     let key: UInt64
 
     /// An ID that is never assigned to a request. Responses with this ID are ignored.
-    static let nobody = RequestID(key: 1 << SlotArray<Void>.keyBits - 1)
+    static let unassigned = RequestID(key: 1 << SlotArray<Void>.keyBits - 1)
 }

@@ -3,12 +3,12 @@ import Locking
 /// Determines the real cause of failures whose error code alone would be misleading.
 extension Session {
     /// Completes a request that has failed.
-    @inline(never) func rejected(
-        _ error: Refusal, _ details: RequestTable.Details, _ completion: RequestTable.Completion?
+    @inline(never) func completeFailedRequest(
+        _ error: TransportError, _ details: RequestTable.Details, _ completion: RequestTable.Completion?
     ) {
         // The server closes the connection next. The C client would reconnect and be rejected indefinitely.
-        if error.code.requiresAuthentication, link == .connected { end(error.code) }
-        if error.code.isBusy { carrier.network?.log.serverIsBusy(error.code) }
+        if error.code.requiresAuthentication, connectionStatus == .connected { end(error.code) }
+        if error.code.isBusy { transport.network?.log.reportBusyServer(error.code) }
         guard let completion else { return }
         let failure = details.failure(error)
         guard error.mayBeLocalSession else { return completion(.failure(failure)) }
@@ -33,7 +33,7 @@ extension Session {
         let handler: @Sendable (RequestResult) -> Void = { [weak self] result in
             var isServer = true
             if case .failure(let failure) = result {
-                isServer = failure.code.isAnswer || failure.code.isBusy || failure.code.requiresAuthentication
+                isServer = failure.code.isServerResponse || failure.code.isBusy || failure.code.requiresAuthentication
             }
             self?.end(isServer ? .invalidTimeout : .notZooKeeper)
         }
@@ -44,12 +44,12 @@ extension Session {
                 RequestTable.Entry(
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: true)))
         }
-        if let error = carrier.submit(request, id) { complete(id, .failure(error)) }
+        if let error = transport.submit(request, id) { complete(id, .failure(error)) }
     }
 
     /// The error detail for a request that has timed out, or an empty string if no cause is known.
     var timeoutDetail: String {
-        let causes = carrier.network?.connectionFailures.map(\.description) ?? []
+        let causes = transport.network?.connectionFailures.map(\.description) ?? []
         return causes.isEmpty ? "" : "the client has no connection (\(causes.joined(separator: "; ")))"
     }
 }

@@ -16,8 +16,8 @@ extension Session {
         deadline: ContinuousClock.Instant,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
-        if let failure = acl.lockout { return handler(.failure(failure)) }
-        let request = Request.create(path, data: data, mode: CreateMode.container.atRoot(path), acl: acl)
+        if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
+        let request = Request.create(path, data: data, mode: CreateMode.container.adjusted(for: path), acl: acl)
         submit(request, deadline: deadline) { [self] result in
             switch result {
             case .success:
@@ -26,9 +26,9 @@ extension Session {
                 handler(.success(()))
             case .failure(let failure) where failure.code == .noNode:
                 guard let parent = path.parent else {
-                    guard let makeParentsOfRoot else { return handler(.failure(.rootIsGone)) }
+                    guard let createChrootParents else { return handler(.failure(.chrootMissing)) }
                     Task { [self] in
-                        if let failure = await makeParentsOfRoot(deadline) { return handler(.failure(failure)) }
+                        if let failure = await createChrootParents(deadline) { return handler(.failure(failure)) }
                         ensureExists(path, data: data, acl: acl, from: first, deadline: deadline, handler: handler)
                     }
                     return
@@ -41,7 +41,7 @@ extension Session {
                     ensureExists(path, data: data, acl: acl, from: first, deadline: deadline, handler: handler)
                 }
             case .failure(let failure):
-                handler(.failure(failure.lacking("create", on: path.parent)))
+                handler(.failure(failure.requiringPermission("create", on: path.parent)))
             }
         }
     }
@@ -49,8 +49,8 @@ extension Session {
 
 extension [ACL] {
     /// The failure to report if this ACL would prevent every client from joining a queue, or `nil` otherwise.
-    package var lockout: RequestFailure? {
-        let missing = ACL.Permissions([.read, .create]).subtracting(granted)
+    package var queueAccessFailure: RequestFailure? {
+        let missing = ACL.Permissions([.read, .create]).subtracting(grantedPermissions)
         guard !missing.isEmpty else { return nil }
         return RequestFailure(
             .invalidACL,
@@ -62,7 +62,7 @@ extension [ACL] {
 extension RequestFailure {
     /// The failure to report when the chroot cannot be created because its parent znodes, which the client cannot
     /// access, are also missing.
-    static let rootIsGone = RequestFailure(
+    static let chrootMissing = RequestFailure(
         .chrootMissing,
         detail: "this client's chroot and its parent znodes were deleted; recreate them with "
             + "`ZooKeeperClient.createRoot(_:)` or `zklock create-root`")
@@ -71,12 +71,12 @@ extension RequestFailure {
 extension CreateMode {
     /// Returns the mode in which to create `path`. The chroot is always persistent, because every client that uses it
     /// needs it to exist. A container would be deleted once its last lock was removed.
-    func atRoot(_ path: NodePath) -> CreateMode {
+    func adjusted(for path: NodePath) -> CreateMode {
         path == .root ? .persistent : self
     }
 
     /// The mode in which to create the missing parents of a znode with this mode. It always allows children.
-    var ofParents: CreateMode {
+    var parentMode: CreateMode {
         switch self {
         case .ephemeral, .ephemeralSequential: .container
         case .persistentSequential: .persistent

@@ -11,13 +11,15 @@ extension Session {
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         let deadline = Uptime(deadline)
-        if let error = request.flaw(prefixLength: prefixLength) {
+        if let error = request.validationError(prefixLength: prefixLength) {
             failSharedWatches(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
             return handler(.failure(RequestFailure(error.code, detail: error.detail)))
         }
         let admission = core.withLock { core -> Admission in
-            if case .ended(let code) = core.link { return .rejected(RequestFailure(code, wasNeverSent: true)) }
-            let isSent = core.link == .connected
+            if case .ended(let code) = core.connectionStatus {
+                return .rejected(RequestFailure(code, wasNeverSent: true))
+            }
+            let isSent = core.connectionStatus == .connected
             let id = core.requests.insert(
                 RequestTable.Entry(
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: isSent)))
@@ -32,7 +34,7 @@ extension Session {
 
     /// Runs `body`, then sends the requests that it submitted as one batch. Use this when one event triggers several
     /// requests.
-    package func gather(_ body: () -> Void) {
+    package func batchRequests(_ body: () -> Void) {
         Outbox.open(body)
     }
 
@@ -41,7 +43,7 @@ extension Session {
         case sent(RequestID, epoch: UInt64)
         case parked
         /// The request was rejected. `followers` are the subscribers that relied on it to set a shared watch.
-        case rejected(RequestFailure, followers: [WatchTable.Answer] = [])
+        case rejected(RequestFailure, followers: [WatchTable.ResponseHandler] = [])
     }
 
     private func admit(
@@ -75,14 +77,14 @@ extension Session {
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
         let admission = core.withLock { core -> Admission in
-            let isSent = core.link == .connected
+            let isSent = core.connectionStatus == .connected
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
             guard core.requests.record(id, entry) else {
                 return .rejected(
                     RequestFailure(.cancelled), followers: request.watch.map { core.watches.withdraw($0) } ?? [])
             }
-            if case .ended(let code) = core.link {
+            if case .ended(let code) = core.connectionStatus {
                 _ = core.requests.cancel(id)
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
@@ -112,14 +114,14 @@ extension Session {
     ///
     /// - Returns: If the request was never sent, the handlers of the other subscribers that relied on it to set the
     ///   watch.
-    private func cancelWatch(_ details: RequestTable.Details, _ core: inout Core) -> [WatchTable.Answer] {
+    private func cancelWatch(_ details: RequestTable.Details, _ core: inout Core) -> [WatchTable.ResponseHandler] {
         guard let watch = details.watch else { return [] }
         guard details.isSent else { return core.watches.withdraw(watch) }
-        core.watches.forget(watch)
+        core.watches.unsubscribe(watch)
         return []
     }
 
-    private func failSharedWatches(_ followers: [WatchTable.Answer]) {
+    private func failSharedWatches(_ followers: [WatchTable.ResponseHandler]) {
         for handler in followers { handler(.failure(RequestFailure(.requestTimedOut, wasNeverSent: true))) }
     }
 
@@ -127,25 +129,25 @@ extension Session {
     /// meantime are queued behind the parked ones.
     ///
     /// - Returns: The connection's number, or `nil` if the session has ended or the connection was lost again.
-    func openLink(id: Int64, timeout: Duration, server: String?) -> UInt64? {
+    func markConnected(id: Int64, timeout: Duration, server: String?) -> UInt64? {
         while true {
             let (parked, epoch) = core.withLock { core -> ([(id: RequestID, request: Request)], UInt64?) in
-                if case .ended = core.link { return ([], nil) }
+                if case .ended = core.connectionStatus { return ([], nil) }
                 core.id = id
                 core.timeout = timeout
                 let parked = core.parked.filter { core.requests.markSent($0.id) }
                 core.parked = []
                 guard parked.isEmpty else { return (parked, nil) }
-                core.link = .connected
+                core.connectionStatus = .connected
                 core.server = server
                 core.epoch += 1
                 core.lease.connected(timeout: timeout)
                 core.watches.connectionChanged()
                 // The handshake extends the lease only once a quorum write has succeeded. If any znodes are being
                 // monitored, a heartbeat is sent immediately for that purpose.
-                core.lease.lastQuestion = .now
-                core.lease.lastProof = nil
-                armUpkeep(&core)
+                core.lease.lastRequestTime = .now
+                core.lease.lastHeartbeat = nil
+                scheduleRenewal(&core)
                 return ([], core.epoch)
             }
             if parked.isEmpty { return epoch }
@@ -173,18 +175,19 @@ extension Session {
     @discardableResult
     private func send(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
         var epoch = epoch
-        while let error = carrier.submit(request, id) {
+        while let error = transport.submit(request, id) {
             let isLost = error.code == .connectionLost && !error.mayBeExecuted
             guard isLost || error.code == .sessionExpired || error.code == .closed else {
                 complete(id, .failure(error))
                 return true
             }
-            let (hasEnded, nextEpoch, followers) = core.withLock { core -> (Bool, UInt64?, [WatchTable.Answer]) in
-                if case .ended = core.link { return (true, nil, []) }
+            let (hasEnded, nextEpoch, followers) = core.withLock {
+                core -> (Bool, UInt64?, [WatchTable.ResponseHandler]) in
+                if case .ended = core.connectionStatus { return (true, nil, []) }
                 guard let epoch else { return (false, nil, []) }
                 // If the next connection is already open, it has flushed the parked requests and would never send this
                 // one, so retry on that connection instead of parking.
-                if core.link == .connected, core.epoch != epoch { return (false, core.epoch, []) }
+                if core.connectionStatus == .connected, core.epoch != epoch { return (false, core.epoch, []) }
                 return (false, nil, requeue(request, id, &core))
             }
             failSharedWatches(followers)
@@ -199,31 +202,32 @@ extension Session {
     ///
     /// - Returns: If the request's caller has stopped waiting in the meantime, the handlers of the other subscribers
     ///   that relied on the request to set its watch.
-    private func requeue(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.Answer] {
+    private func requeue(_ request: Request, _ id: RequestID, _ core: inout Core) -> [WatchTable.ResponseHandler] {
         if let watch = core.requests.removeAbandoned(id) { return core.watches.withdraw(watch) }
         if core.requests.unmarkSent(id) { core.parked.append((id, request)) }
         return []
     }
 
     /// Handles a response from the transport.
-    package func complete(_ id: RequestID, _ result: Result<Reply, Refusal>) {
+    package func complete(_ id: RequestID, _ result: Result<Reply, TransportError>) {
         let failure: ZooKeeperError.Code? = if case .failure(let error) = result { error.code } else { nil }
         let now = Uptime.now
         var completion: RequestTable.Completion?
-        var followers: [WatchTable.Answer] = []
+        var followers: [WatchTable.ResponseHandler] = []
         let completed = core.withLock { core -> RequestTable.Details? in
             guard let details = core.requests.remove(id, completion: &completion) else { return nil }
-            if let watch = details.watch { followers = core.watches.settle(watch, failure: failure) }
-            if completion != nil, failure.map(\.isAnswer) ?? true {
-                core.lease.answered(from: details.start, to: now, isProof: details.isWrite && failure == nil)
+            if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
+            if completion != nil, failure.map(\.isServerResponse) ?? true {
+                core.lease.recordResponse(
+                    from: details.start, to: now, isQuorumWrite: details.isWrite && failure == nil)
             }
             return details
         }
         guard let details = completed else { return }
-        metrics?.answered(isWrite: details.isWrite, after: now - details.start)
+        metrics?.recordRequest(isWrite: details.isWrite, duration: now - details.start)
         switch result {
         case .success(let reply): completion?(.success(reply))
-        case .failure(let error): rejected(error, details, completion)
+        case .failure(let error): completeFailedRequest(error, details, completion)
         }
         for handler in followers { handler(result.map { _ in }.mapError { RequestFailure($0.code) }) }
     }
@@ -256,7 +260,7 @@ extension Session {
         }
         failSharedWatches(followers)
         guard !overdue.isEmpty else { return }
-        let error = Refusal(code: .requestTimedOut, mayBeExecuted: true, detail: timeoutDetail)
+        let error = TransportError(code: .requestTimedOut, mayBeExecuted: true, detail: timeoutDetail)
         for entry in overdue { entry.completion(.failure(entry.details.failure(error))) }
     }
 }
@@ -267,7 +271,7 @@ extension RequestTable.Details {
     }
 
     /// Converts a transport error to the failure that the request's caller receives.
-    func failure(_ error: Refusal) -> RequestFailure {
+    func failure(_ error: TransportError) -> RequestFailure {
         RequestFailure(
             error.code, outcomeIsUnknown: isWrite && isSent && error.mayBeExecuted, wasNeverSent: !isSent,
             failedOperation: error.failedOperation, detail: error.detail)
@@ -276,7 +280,7 @@ extension RequestTable.Details {
 
 extension Request {
     /// Whether the request is a read, and is therefore safe to retry.
-    var mayRepeat: Bool {
+    var isSafeToRetry: Bool {
         switch self {
         case .get, .exists, .children, .getACL, .sync: true
         case .create, .delete, .set, .setACL, .commit, .authenticate: false

@@ -13,7 +13,7 @@ extension Session {
     struct Shutdown: Sendable {
         var stage: ShutdownStage
         /// Resolves when the shutdown has nothing left to wait for in this session.
-        let isOver = Promise<Void>()
+        let finished = Promise<Void>()
         /// Whether the session held no grants at the previous check.
         var heldNothing = false
     }
@@ -32,28 +32,28 @@ extension Session {
     ///   ``beginCleanup()``, for as long as writes keep succeeding.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
-            if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.isOver, false, false) }
+            if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
             // A waiter may have been granted its lock since the previous stage finished, so do not reuse a resolved
             // promise.
-            let pending = core.shutdown?.isOver.current == nil ? core.shutdown : nil
+            let pending = core.shutdown?.finished.current == nil ? core.shutdown : nil
             var shutdown = pending ?? Shutdown(stage: stage)
             shutdown.stage = stage
             core.shutdown = shutdown
-            return (shutdown.isOver, true, pending == nil)
+            return (shutdown.finished, true, pending == nil)
         }
-        if case .ended = link {
+        if case .ended = connectionStatus {
             finished.resolve(())
             return finished
         }
         if isNewStage { notify(.shuttingDown(stage)) }
         guard isNewWait else { return finished }
-        if core.withLock({ $0.delaying == 0 }) { finished.resolve(()) } else { checkForHolders() }
+        if core.withLock({ $0.shutdownDelayCount == 0 }) { finished.resolve(()) } else { checkForHolders() }
         return finished
     }
 
     /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
-    package func cleanUpBegins() { core.withLock { $0.cleanUps += 1 } }
-    package func cleanUpEnds() { core.withLock { $0.cleanUps -= 1 } }
+    package func beginCleanup() { core.withLock { $0.pendingCleanups += 1 } }
+    package func endCleanup() { core.withLock { $0.pendingCleanups -= 1 } }
 
     /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
     /// other clients for as long as the session is alive.
@@ -72,13 +72,14 @@ extension Session {
         TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in
             guard let self else { return }
             let finished = core.withLock { core -> Promise<Void>? in
-                if core.shutdown?.isOver.current != nil { return core.shutdown?.isOver }
+                if core.shutdown?.finished.current != nil { return core.shutdown?.finished }
                 let heldNothing = core.shutdown?.heldNothing ?? true
-                let holdsNothing = core.lease.holdings == 0 && core.stoppingHolders == 0
+                let holdsNothing = core.lease.grantCount == 0 && core.stoppingHolders == 0
                 core.shutdown?.heldNothing = holdsNothing
-                let lastWrite = core.lease.clock.proofs.last?.end
-                let isCleaningUp = core.cleanUps > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
-                return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.isOver : nil
+                let lastWrite = core.lease.clock.quorumWrites.last?.end
+                let isCleaningUp =
+                    core.pendingCleanups > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
+                return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.finished : nil
             }
             if let finished { finished.resolve(()) } else { checkForHolders() }
         }

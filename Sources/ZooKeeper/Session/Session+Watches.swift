@@ -3,13 +3,13 @@ import Locking
 /// Manages a session's watch subscriptions and delivers watch events to the subscribers.
 extension Session {
     /// A watch event. It omits the path, which the subscriber already knows, to avoid allocating a string per event.
-    package struct WatchNews: Hashable, Sendable {
+    package struct WatchNotification: Hashable, Sendable {
         package var kind: WatchEvent.Kind
         /// The last component of the path, or an empty string for a child watch.
         package var name: String
     }
 
-    package typealias WatchHandler = @Sendable (Result<WatchNews, RequestFailure>) -> Void
+    package typealias WatchHandler = @Sendable (Result<WatchNotification, RequestFailure>) -> Void
 
     /// Reserves an entry for a watch that the caller's next request will set. `handler` runs at most once.
     ///
@@ -22,13 +22,13 @@ extension Session {
         try watch { $0.insert(path: path, child: child, list: request.list, handler: handler) }
     }
 
-    package typealias WatchAnswer = @Sendable (Result<Void, RequestFailure>) -> Void
+    package typealias WatchResponseHandler = @Sendable (Result<Void, RequestFailure>) -> Void
 
     package enum WatchProgress: Sendable {
         /// The caller must send a request to set the watch.
-        case unasked
+        case needsRequest
         /// A request that sets the watch is already pending.
-        case asked
+        case requested
         case set
     }
 
@@ -43,19 +43,21 @@ extension Session {
     /// - Parameter onResponse: If the result is ``WatchProgress/requested``, called once with the response, in order
     ///   with watch events. It is not called when the session ends.
     package func joinWatch(
-        on path: NodePath, child: String, handler: @escaping WatchHandler, answer: @escaping WatchAnswer
+        on path: NodePath, child: String, handler: @escaping WatchHandler, onResponse: @escaping WatchResponseHandler
     ) throws(RequestFailure) -> (id: WatchID, progress: WatchProgress) {
-        try watch { $0.join(path: path, child: child, list: .data, handler: handler, answer: answer) }
+        try watch { $0.join(path: path, child: child, list: .data, handler: handler, onResponse: onResponse) }
     }
 
     private func watch<Place: Sendable>(_ place: @Sendable (inout WatchTable) -> Place?) throws(RequestFailure) -> Place
     {
         let placed = core.withLock { core -> Result<Place, RequestFailure> in
-            if case .ended(let code) = core.link { return .failure(RequestFailure(code, wasNeverSent: true)) }
+            if case .ended(let code) = core.connectionStatus {
+                return .failure(RequestFailure(code, wasNeverSent: true))
+            }
             if let place = place(&core.watches) { return .success(place) }
             // Hold the mutex while dropping unused watches, or a new watch on one of these znodes could be dropped
             // along with the old one. Drop only a few at a time, because the timer thread may be waiting for the mutex.
-            while case let unused = core.watches.unused(atMost: 100), !unused.isEmpty, carrier.dropWatches(unused) {
+            while case let unused = core.watches.unused(atMost: 100), !unused.isEmpty, transport.dropWatches(unused) {
                 core.watches.remove(unused)
                 if let place = place(&core.watches) { return .success(place) }
             }
@@ -80,8 +82,8 @@ extension Session {
     }
 
     /// Unsubscribes from a watch. The server may still send its event, which is ignored if no subscribers remain.
-    package func forgetWatch(_ id: WatchID) {
-        core.withLock { $0.watches.forget(id) }
+    package func unsubscribe(from id: WatchID) {
+        core.withLock { $0.watches.unsubscribe(id) }
     }
 
     /// Handles a watch event from a transport that identifies the watch only by its path and list.
@@ -92,8 +94,8 @@ extension Session {
     /// Handles a watch event from the transport.
     package func fired(_ id: WatchID, _ kind: WatchEvent.Kind) {
         guard let subscribers = core.withLock({ $0.watches.fired(id) }) else { return }
-        let notification = WatchNews(kind: kind, name: subscribers.name)
-        subscribers.first?.tell(.success(notification))
-        for handler in subscribers.others { handler.tell(.success(notification)) }
+        let notification = WatchNotification(kind: kind, name: subscribers.name)
+        subscribers.first?.notify(.success(notification))
+        for handler in subscribers.others { handler.notify(.success(notification)) }
     }
 }

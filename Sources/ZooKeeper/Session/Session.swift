@@ -16,7 +16,7 @@ package final class Session: Sendable {
         case ended(ZooKeeperError.Code)
     }
 
-    package enum Link: Hashable, Sendable {
+    package enum ConnectionStatus: Hashable, Sendable {
         case connecting, connected, suspended
         case ended(ZooKeeperError.Code)
     }
@@ -26,7 +26,7 @@ package final class Session: Sendable {
     // The closure is wrapped in a struct because Swift adds a reabstraction thunk to a bare closure that is stored in a
     // generic container. That cost matters, since every contender has an observer.
     struct Observer {
-        let tell: @Sendable (Event) -> Void
+        let notify: @Sendable (Event) -> Void
         /// Whether a shutdown waits until the observer is removed.
         let delaysShutdown: Bool
     }
@@ -37,7 +37,7 @@ package final class Session: Sendable {
         /// disconnected, but would fail them as soon as a connection attempt failed.
         var parked: [(id: RequestID, request: Request)] = []
         var watches: WatchTable
-        var link = Link.connecting
+        var connectionStatus = ConnectionStatus.connecting
         var epoch: UInt64 = 0
         /// The number of times a server has accepted the session. Unlike `epoch`, this is incremented immediately after
         /// the handshake, so it includes connections that are lost before the parked requests have been sent.
@@ -47,34 +47,34 @@ package final class Session: Sendable {
         var server: String?
         var observers = SlotArray<Observer>()
         /// The number of observers that delay a shutdown.
-        var delaying = 0
+        var shutdownDelayCount = 0
         var sweep: (id: TimerThread.ID, due: Uptime)?
-        var lease: Upkeep
-        var putOff: [@Sendable () -> Void] = []
+        var lease: LeaseRenewal
+        var deferredWork: [@Sendable () -> Void] = []
         /// The listings in flight, keyed by the path of the parent znode.
         var listings: [NodePath: Listing] = [:]
-        var vacancies = Vacancies()
+        var fastPaths = FastPaths()
         var shutdown: Shutdown?
         /// The number of cleanups that a shutdown must wait for.
-        var cleanUps = 0
+        var pendingCleanups = 0
         /// The number of holders that have lost their lease but have not stopped yet.
         var stoppingHolders = 0
         /// See ``Session/orphanedNodes``.
-        var remains: [NodePath: Set<String>] = [:]
+        var orphanedNodes: [NodePath: Set<String>] = [:]
     }
 
     let core: Locked<Core>
-    let carrier: Carrier
+    let transport: AnyTransport
     let logger: Logger
     let metrics: ClientMetrics?
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
     /// `nil` if the session's owner does not create them.
-    let makeParentsOfRoot: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
+    let createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
-    package let announcements = Announcements()
+    package let localHandoff = LocalHandoff()
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
-    let lateNews = Latch()
+    let lateConnectionEvent = Latch()
     /// Resolved when the C handle is closed.
     let closed = Promise<Void>()
 
@@ -83,25 +83,25 @@ package final class Session: Sendable {
     /// - Throws: The transport's error if it cannot be opened, for example because the process cannot start another
     ///   thread.
     init(
-        over transport: Carrier,
+        over transport: AnyTransport,
         chroot: NodePath = .root,
         timeout: Duration,
         credentials: [Credential] = [],
         lease: LeaseSettings = LeaseSettings(),
         logger: Logger,
         metrics: ClientMetrics? = nil,
-        makeParentsOfRoot: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
+        createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void
     ) throws(ZooKeeperError) {
-        self.carrier = transport
+        self.transport = transport
         self.logger = logger
         self.metrics = metrics
-        self.makeParentsOfRoot = makeParentsOfRoot
+        self.createChrootParents = createChrootParents
         prefixLength = chroot == .root ? 0 : chroot.string.utf8.count
         core = Locked(
             Core(
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
-                lease: Upkeep(lease, timeout: timeout)))
+                lease: LeaseRenewal(lease, timeout: timeout)))
         _ = observe { [weak self] event in
             if let self { observer(self, event) }
         }
@@ -109,10 +109,10 @@ package final class Session: Sendable {
         // for the responses, because a rejected credential ends the session. The credentials have no deadline because
         // they are submitted only once and must be sent however long the first connection takes.
         core.withLock { core in
-            core.lease.clock.sawNoConnection(at: .now)
+            core.lease.clock.recordNoConnection(at: .now)
             // Start polling the connection state. The first connection may take a long time, and the lease is measured
             // from the last instant at which the session was known to be disconnected.
-            armUpkeep(&core)
+            scheduleRenewal(&core)
         }
         let deadline = ContinuousClock.now + Duration.seconds(Int64.max).bounded
         for credential in credentials { submit(.authenticate(credential), deadline: deadline) { _ in } }
@@ -127,7 +127,7 @@ package final class Session: Sendable {
 
     // MARK: Properties
 
-    package var link: Link { core.withLock { $0.link } }
+    package var connectionStatus: ConnectionStatus { core.withLock { $0.connectionStatus } }
     /// The number of connections so far, which is also the number of the current one.
     package var epoch: UInt64 { core.withLock { $0.epoch } }
     /// The session ID that the servers assigned, or 0 before the first connection.
@@ -136,7 +136,7 @@ package final class Session: Sendable {
     package var timeout: Duration { core.withLock { $0.timeout } }
 
     /// Whether a server has responded on the current connection or, while disconnected, on the most recent one.
-    var wasAnswered: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }
+    var hasReceivedResponse: Bool { core.withLock { !$0.lease.clock.activities.isEmpty } }
 
     /// The server that the session is connected to, as a numeric address and a port, or `nil` while there is no
     /// connection.
@@ -155,11 +155,11 @@ package final class Session: Sendable {
     ///   observer receives is a change from that status.
     package func observe(
         delaysShutdown: Bool = false, _ observer: @escaping @Sendable (Event) -> Void
-    ) -> (ObserverID, Link) {
+    ) -> (ObserverID, ConnectionStatus) {
         let (id, link, stage) = core.withLock { core in
-            let key = core.observers.insert(Observer(tell: observer, delaysShutdown: delaysShutdown))
-            if delaysShutdown { core.delaying += 1 }
-            return (ObserverID(key: key), core.link, core.shutdown?.stage)
+            let key = core.observers.insert(Observer(notify: observer, delaysShutdown: delaysShutdown))
+            if delaysShutdown { core.shutdownDelayCount += 1 }
+            return (ObserverID(key: key), core.connectionStatus, core.shutdown?.stage)
         }
         if let stage { observer(.shuttingDown(stage)) }
         return (id, link)
@@ -168,15 +168,15 @@ package final class Session: Sendable {
     package func removeObserver(_ id: ObserverID) {
         let (observer, shutdown) = core.withLock { core in
             let observer = core.observers.remove(id.key)
-            if observer?.delaysShutdown == true { core.delaying -= 1 }
-            return (observer, core.delaying == 0 ? core.shutdown : nil)
+            if observer?.delaysShutdown == true { core.shutdownDelayCount -= 1 }
+            return (observer, core.shutdownDelayCount == 0 ? core.shutdown : nil)
         }
-        shutdown?.isOver.resolve(())
+        shutdown?.finished.resolve(())
         _ = observer
     }
 
     /// Waits until the connection ends or `deadline` passes. Returns immediately if the session is not connected.
-    func connectionEnds(by deadline: ContinuousClock.Instant) async {
+    func waitForDisconnect(until deadline: ContinuousClock.Instant) async {
         let finished = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: deadline) { finished.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
@@ -196,7 +196,7 @@ package final class Session: Sendable {
             core.observers.forEach { observers.append($1) }
             return observers
         }
-        for observer in observers { observer.tell(event) }
+        for observer in observers { observer.notify(event) }
     }
 
     // MARK: Ending the session
@@ -216,10 +216,10 @@ package final class Session: Sendable {
     func end(_ code: ZooKeeperError.Code, if condition: @Sendable (Core) -> Bool) -> Bool {
         let ended = core.withLock {
             core -> (requests: [RequestTable.Entry], watches: [WatchTable.Handler], awaitsReconnect: Bool)? in
-            if case .ended = core.link { return nil }
+            if case .ended = core.connectionStatus { return nil }
             guard condition(core) else { return nil }
-            let awaitsReconnect = code == .closed && core.link == .suspended
-            core.link = .ended(code)
+            let awaitsReconnect = code == .closed && core.connectionStatus == .suspended
+            core.connectionStatus = .ended(code)
             if let sweep = core.sweep { TimerThread.shared.cancel(sweep.id) }
             core.sweep = nil
             if let timer = core.lease.timer { TimerThread.shared.cancel(timer.id) }
@@ -228,15 +228,15 @@ package final class Session: Sendable {
             return (core.requests.removeAll(), core.watches.removeAll(), awaitsReconnect)
         }
         guard let ended else { return false }
-        core.withLock(\.shutdown)?.isOver.resolve(())
+        core.withLock(\.shutdown)?.finished.resolve(())
         notify(.ended(code))
         for entry in ended.requests {
-            entry.completion(.failure(entry.details.failure(Refusal(code: code, mayBeExecuted: true))))
+            entry.completion(.failure(entry.details.failure(TransportError(code: code, mayBeExecuted: true))))
         }
-        for handler in ended.watches { handler.tell(.failure(RequestFailure(code))) }
+        for handler in ended.watches { handler.notify(.failure(RequestFailure(code))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
-            if ended.awaitsReconnect { lateNews.wait(atMost: .seconds(1)) }
-            carrier.close()
+            if ended.awaitsReconnect { lateConnectionEvent.wait(atMost: .seconds(1)) }
+            transport.close()
             closed.resolve(())
         }
         return true

@@ -15,12 +15,12 @@ package protocol Transport: AnyObject, Sendable {
     /// Submits a request.
     ///
     /// - Returns: The reason why the request was rejected, or `nil` if it was accepted and a response will follow.
-    func submit(_ request: Request, _ id: RequestID) -> Refusal?
+    func submit(_ request: Request, _ id: RequestID) -> TransportError?
 
     /// Removes registered watches that have no request in flight. Their events are no longer reported.
     ///
     /// - Returns: Whether the transport supports removing watches. If not, it keeps all of them.
-    func dropWatches(_ watches: [SetWatch]) -> Bool
+    func dropWatches(_ watches: [RegisteredWatch]) -> Bool
 
     /// Closes the session on the servers if the transport is connected, and stops all work for it. This method is
     /// called once, and may block.
@@ -28,18 +28,18 @@ package protocol Transport: AnyObject, Sendable {
 }
 
 extension Transport {
-    package func dropWatches(_ watches: [SetWatch]) -> Bool { false }
+    package func dropWatches(_ watches: [RegisteredWatch]) -> Bool { false }
 }
 
 /// The information that a transport needs to remove a registered watch.
-package struct SetWatch: Sendable {
+package struct RegisteredWatch: Sendable {
     var id: WatchID
     var path: NodePath
     var list: WatchTable.List
 }
 
 /// The reason why a request failed.
-package struct Refusal: Error, Hashable, Sendable {
+package struct TransportError: Error, Hashable, Sendable {
     package var code: ZooKeeperError.Code
     /// Whether a server may have executed the request. This is `false` if the server rejected it or it was never sent.
     package var mayBeExecuted: Bool
@@ -63,13 +63,13 @@ package struct Refusal: Error, Hashable, Sendable {
 /// The transport of a session.
 ///
 /// The C client has its own case so that requests, which are on the hot path, avoid a call through an existential.
-enum Carrier: Sendable {
+enum AnyTransport: Sendable {
     case other(any Transport)
     #if !PORTABLE
-    case bridge(Bridge)
+    case cClient(CClientTransport)
 
     /// The transport over the C client, or `nil` for any other transport.
-    var bridge: Bridge? { base as? Bridge }
+    var cClient: CClientTransport? { base as? CClientTransport }
     #endif
 
     /// The transport if it connects to real servers, or `nil` for an in-memory one.
@@ -79,16 +79,16 @@ enum Carrier: Sendable {
         switch self {
         case .other(let transport): transport
         #if !PORTABLE
-        case .bridge(let transport): transport
+        case .cClient(let transport): transport
         #endif
         }
     }
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
         switch self {
         case .other(let transport): transport.submit(request, id)
         #if !PORTABLE
-        case .bridge(let transport): transport.submit(request, id)
+        case .cClient(let transport): transport.submit(request, id)
         #endif
         }
     }
@@ -97,7 +97,7 @@ enum Carrier: Sendable {
         try base.open(timeout: timeout, for: session)
     }
 
-    func dropWatches(_ watches: [SetWatch]) -> Bool { base.dropWatches(watches) }
+    func dropWatches(_ watches: [RegisteredWatch]) -> Bool { base.dropWatches(watches) }
 
     func close() { base.close() }
 

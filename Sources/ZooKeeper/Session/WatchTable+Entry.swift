@@ -5,7 +5,7 @@ extension WatchTable {
     /// The znode is stored as its parent's path and its own name. Both strings already exist, because a waiter keeps
     /// the names of the queue entries that it watches. Storing the full path would allocate another string for each of
     /// what may be thousands of watches.
-    struct Listed: Hashable {
+    struct Target: Hashable {
         var parent: NodePath
         /// Empty for the root.
         var name: String
@@ -25,7 +25,7 @@ extension WatchTable {
         /// The length of the path in UTF-8 bytes.
         var length: Int { (parent == .root ? 0 : parent.string.utf8.count) + 1 + name.utf8.count }
 
-        static func == (lhs: Listed, rhs: Listed) -> Bool {
+        static func == (lhs: Target, rhs: Target) -> Bool {
             lhs.list == rhs.list && lhs.name.hasSameBytes(as: rhs.name) && lhs.parent == rhs.parent
         }
 
@@ -47,11 +47,11 @@ extension WatchTable {
         var number: UInt32
         /// Whether the subscriber is waiting for the response to its request. An event that arrives before the response
         /// is not delivered to this subscriber, because the response will already reflect the change.
-        var isAsking = true
+        var isAwaitingResponse = true
     }
 
     struct Entry {
-        var listed: Listed
+        var target: Target
         /// The hash of `target`, cached because computing it costs more than the rest of a table operation.
         let hash: Int
         /// Whether the watch is registered in the C client, meaning that a response has set it and it has not fired
@@ -63,27 +63,31 @@ extension WatchTable {
         var first: Subscriber?
         var others: [Subscriber] = []
 
-        init(listed: Listed, hash: Int) { (self.listed, self.hash) = (listed, hash) }
+        init(target: Target, hash: Int) { (self.target, self.hash) = (target, hash) }
 
         var subscribers: [Subscriber] { (first.map { [$0] } ?? []) + others }
-        var isAsking: Bool { first?.isAsking ?? false || others.contains(where: \.isAsking) }
+        var isAwaitingResponse: Bool {
+            first?.isAwaitingResponse ?? false || others.contains(where: \.isAwaitingResponse)
+        }
 
         mutating func append(_ subscriber: Subscriber) {
             if first == nil, others.isEmpty { first = subscriber } else { others.append(subscriber) }
         }
 
         /// Records the response to a subscriber's request, and returns whether a subscriber with that number exists.
-        mutating func settle(_ number: UInt32, isWatchSet: Bool) -> Bool {
+        mutating func recordResponse(_ number: UInt32, isWatchSet: Bool) -> Bool {
             change(number) { subscriber in
-                guard subscriber?.isAsking == true else { return }
-                subscriber?.isAsking = false
+                guard subscriber?.isAwaitingResponse == true else { return }
+                subscriber?.isAwaitingResponse = false
                 // Remove the subscriber if the watch was not set or if it has unsubscribed.
                 if !isWatchSet || subscriber?.handler == nil { subscriber = nil }
             }
         }
 
         /// Records the response for all subscribers that are waiting for it, of which there may be thousands.
-        mutating func settle(_ following: [(number: UInt32, onResponse: Answer)], isWatchSet: Bool) -> Bool {
+        mutating func recordResponse(_ following: [(number: UInt32, onResponse: ResponseHandler)], isWatchSet: Bool)
+            -> Bool
+        {
             guard !following.isEmpty else { return false }
             let numbers = Set(following.map(\.number))
             var isKnown = false
@@ -91,7 +95,7 @@ extension WatchTable {
                 guard numbers.contains(subscriber.number) else { return subscriber }
                 isKnown = true
                 var subscriber = subscriber
-                subscriber.isAsking = false
+                subscriber.isAwaitingResponse = false
                 return isWatchSet && subscriber.handler != nil ? subscriber : nil
             }
             first = first.flatMap(updated)

@@ -13,9 +13,9 @@ struct WatchTable {
 
     // The closure is wrapped in a struct because Swift adds a reabstraction thunk when a bare closure is stored in an
     // optional, and another when it is unwrapped.
-    struct Handler { let tell: Session.WatchHandler }
+    struct Handler { let notify: Session.WatchHandler }
 
-    typealias Answer = Session.WatchAnswer
+    typealias ResponseHandler = Session.WatchResponseHandler
 
     typealias Progress = Session.WatchProgress
 
@@ -29,7 +29,7 @@ struct WatchTable {
     private var keys: [Int: UInt64] = [:]
     /// The subscribers that are waiting for the response to another subscriber's request, indexed by the watch's key.
     /// Such a request is pending whenever a watch has followers.
-    private var followers: [UInt64: [(number: UInt32, onResponse: Answer)]] = [:]
+    private var followers: [UInt64: [(number: UInt32, onResponse: ResponseHandler)]] = [:]
     /// The most recently assigned subscriber number. It may wrap around, because it only needs to distinguish the
     /// concurrent subscribers to one watch.
     private var lastSubscriber: UInt32 = 0
@@ -60,7 +60,7 @@ struct WatchTable {
     mutating func insert(
         path: NodePath, child: String = "", list: List, handler: @escaping Session.WatchHandler
     ) -> WatchID? {
-        subscribe(Listed(path, child: child, list), Handler(tell: handler), nil)?.id
+        subscribe(Target(path, child: child, list), Handler(notify: handler), nil)?.id
     }
 
     /// Reserves an entry for a caller that needs only the watch and not the znode's data. No request is needed if the
@@ -69,14 +69,14 @@ struct WatchTable {
     /// - Parameter onResponse: Called with the response to that pending request.
     mutating func join(
         path: NodePath, child: String = "", list: List, handler: @escaping Session.WatchHandler,
-        answer: @escaping Answer
+        onResponse: @escaping ResponseHandler
     ) -> (id: WatchID, progress: Progress)? {
-        subscribe(Listed(path, child: child, list), Handler(tell: handler), answer)
+        subscribe(Target(path, child: child, list), Handler(notify: handler), onResponse)
     }
 
     /// - Parameter onResponse: The handler for a shared request's response, or `nil` if the subscriber sends its own
     ///   request.
-    private mutating func subscribe(_ target: Listed, _ handler: Handler, _ onResponse: Answer?)
+    private mutating func subscribe(_ target: Target, _ handler: Handler, _ onResponse: ResponseHandler?)
         -> (id: WatchID, progress: Progress)?
     {
         let hash = target.hashValue
@@ -86,23 +86,25 @@ struct WatchTable {
         var progress: Progress?
         if let known {
             entries.change(known) { entry in
-                guard entry.listed == target else { return }
+                guard entry.target == target else { return }
                 let isSet = entry.isSet && entry.connection == connection
-                progress = onResponse == nil ? .unasked : isSet ? .set : entry.isAsking ? .asked : .unasked
-                entry.append(Subscriber(handler: handler, number: number, isAsking: progress != .set))
+                progress =
+                    onResponse == nil
+                    ? .needsRequest : isSet ? .set : entry.isAwaitingResponse ? .requested : .needsRequest
+                entry.append(Subscriber(handler: handler, number: number, isAwaitingResponse: progress != .set))
             }
         }
         if let known, let progress {
-            if progress == .asked, let onResponse { followers[known, default: []].append((number, onResponse)) }
+            if progress == .requested, let onResponse { followers[known, default: []].append((number, onResponse)) }
             return (WatchID(key: known, subscriber: number), progress)
         }
         guard bytes + size(of: target) <= Self.byteBudget else { return nil }
         bytes += size(of: target)
-        var entry = Entry(listed: target, hash: hash)
+        var entry = Entry(target: target, hash: hash)
         entry.append(Subscriber(handler: handler, number: number))
         let key = entries.insert(entry)
         if known == nil { keys[hash] = key }
-        return (WatchID(key: key, subscriber: number), .unasked)
+        return (WatchID(key: key, subscriber: number), .needsRequest)
     }
 
     /// Records the response to the request that carried the watch. The response determines whether the C client
@@ -110,12 +112,12 @@ struct WatchTable {
     ///
     /// - Returns: The handlers of the other subscribers that are waiting for the same response.
     @discardableResult
-    mutating func settle(_ id: WatchID, failure: ZooKeeperError.Code?) -> [Answer] {
+    mutating func recordResponse(_ id: WatchID, failure: ZooKeeperError.Code?) -> [ResponseHandler] {
         let following = followers.isEmpty ? [] : followers.removeValue(forKey: id.key) ?? []
         entries.change(id.key) { entry in
-            let isWatchSet = failure == nil || (failure == .noNode && entry.listed.list == .exists)
-            var isKnown = entry.settle(id.subscriber, isWatchSet: isWatchSet)
-            if entry.settle(following, isWatchSet: isWatchSet) { isKnown = true }
+            let isWatchSet = failure == nil || (failure == .noNode && entry.target.list == .exists)
+            var isKnown = entry.recordResponse(id.subscriber, isWatchSet: isWatchSet)
+            if entry.recordResponse(following, isWatchSet: isWatchSet) { isKnown = true }
             if isKnown, isWatchSet { (entry.isSet, entry.connection) = (true, connection) }
         }
         removeIfUnused(id.key)
@@ -128,14 +130,14 @@ struct WatchTable {
     ///
     /// - Returns: The handlers of the other subscribers that relied on that request.
     @discardableResult
-    mutating func withdraw(_ id: WatchID) -> [Answer] {
+    mutating func withdraw(_ id: WatchID) -> [ResponseHandler] {
         var hasOtherRequest = false
         let following = followers[id.key] ?? []
         entries.change(id.key) { entry in
             entry.change(id.subscriber) { $0 = nil }
             // Followers also count as awaiting a response, so any excess is a subscriber with its own pending request.
-            hasOtherRequest = entry.subscribers.count(where: \.isAsking) > following.count
-            if !hasOtherRequest { _ = entry.settle(following, isWatchSet: false) }
+            hasOtherRequest = entry.subscribers.count(where: \.isAwaitingResponse) > following.count
+            if !hasOtherRequest { _ = entry.recordResponse(following, isWatchSet: false) }
         }
         removeIfUnused(id.key)
         guard !following.isEmpty, !hasOtherRequest else { return [] }
@@ -144,26 +146,26 @@ struct WatchTable {
     }
 
     /// Removes a subscriber. The watch may remain registered in the C client.
-    mutating func forget(_ id: WatchID) {
+    mutating func unsubscribe(_ id: WatchID) {
         entries.change(id.key) { entry in
             entry.change(id.subscriber) { subscriber in
-                if subscriber?.isAsking == true { subscriber?.handler = nil } else { subscriber = nil }
+                if subscriber?.isAwaitingResponse == true { subscriber?.handler = nil } else { subscriber = nil }
             }
         }
     }
 
     /// Returns up to `limit` watches that are set but have no subscribers.
-    func unused(atMost limit: Int) -> [SetWatch] {
-        var unused: [SetWatch] = []
+    func unused(atMost limit: Int) -> [RegisteredWatch] {
+        var unused: [RegisteredWatch] = []
         entries.forEach { key, entry in
             guard unused.count < limit, entry.isSet, entry.first == nil, entry.others.isEmpty else { return }
-            unused.append(SetWatch(id: WatchID(key: key), path: entry.listed.path, list: entry.listed.list))
+            unused.append(RegisteredWatch(id: WatchID(key: key), path: entry.target.path, list: entry.target.list))
         }
         return unused
     }
 
     /// Removes watches that are no longer registered in the C client.
-    mutating func remove(_ watches: [SetWatch]) {
+    mutating func remove(_ watches: [RegisteredWatch]) {
         for watch in watches {
             entries.change(watch.id.key) { $0.isSet = false }
             removeIfUnused(watch.id.key)
@@ -172,12 +174,12 @@ struct WatchTable {
 
     /// Returns the watch on `path` in that list, if there is one.
     func id(of path: NodePath, in list: List) -> WatchID? {
-        let target = Listed(path, child: "", list)
-        if let key = keys[target.hashValue], entries[key]?.listed == target { return WatchID(key: key) }
+        let target = Target(path, child: "", list)
+        if let key = keys[target.hashValue], entries[key]?.target == target { return WatchID(key: key) }
         // Fall back to a linear search, in case of a hash collision.
         var found: WatchID?
         entries.forEach { key, entry in
-            if entry.listed == target { found = WatchID(key: key) }
+            if entry.target == target { found = WatchID(key: key) }
         }
         return found
     }
@@ -190,11 +192,11 @@ struct WatchTable {
         var result: (name: String, first: Handler?, others: [Handler])?
         entries.change(id.key) { entry in
             entry.isSet = false
-            result = (entry.listed.list == .children ? "" : entry.listed.name, nil, [])
-            if entry.first?.isAsking == false { result?.first = entry.first.take()?.handler }
+            result = (entry.target.list == .children ? "" : entry.target.name, nil, [])
+            if entry.first?.isAwaitingResponse == false { result?.first = entry.first.take()?.handler }
             guard !entry.others.isEmpty else { return }
-            result?.others = entry.others.filter { !$0.isAsking }.compactMap(\.handler)
-            entry.others.removeAll { !$0.isAsking }
+            result?.others = entry.others.filter { !$0.isAwaitingResponse }.compactMap(\.handler)
+            entry.others.removeAll { !$0.isAwaitingResponse }
         }
         removeIfUnused(id.key)
         return result
@@ -212,13 +214,13 @@ struct WatchTable {
 
     private mutating func removeIfUnused(_ key: UInt64) {
         var isUnused = false
-        entries.change(key) { isUnused = !$0.isSet && !$0.isAsking }
+        entries.change(key) { isUnused = !$0.isSet && !$0.isAwaitingResponse }
         guard isUnused, let entry = entries.remove(key) else { return }
         if keys[entry.hash] == key { keys[entry.hash] = nil }
-        bytes -= size(of: entry.listed)
+        bytes -= size(of: entry.target)
     }
 
-    private func size(of target: Listed) -> Int {
+    private func size(of target: Target) -> Int {
         4 + prefixLength + target.length
     }
 }

@@ -26,9 +26,9 @@ struct ElectionGreeting {
         buffer.writeBuffer(&bytes)
         guard let version = buffer.getInteger(at: buffer.readerIndex, as: Int64.self) else { return ByteBuffer() }
         // Old servers send only their member number, with no address.
-        guard version < 0 else { return rest() }
+        guard version < 0 else { return takeBufferedBytes() }
         guard let length = buffer.getInteger(at: buffer.readerIndex + 16, as: Int32.self) else { return ByteBuffer() }
-        guard (0...Self.maximumAddressLength).contains(length) else { return rest() }
+        guard (0...Self.maximumAddressLength).contains(length) else { return takeBufferedBytes() }
         guard buffer.readableBytes >= 20 + Int(length) else { return ByteBuffer() }
         let address = "127.0.0.1:\(callbackPort)"
         var message = ByteBuffer()
@@ -37,12 +37,12 @@ struct ElectionGreeting {
         message.writeInteger(Int32(address.utf8.count))
         message.writeString(address)
         buffer.moveReaderIndex(forwardBy: 4 + Int(length))
-        message.writeImmutableBuffer(rest())
+        message.writeImmutableBuffer(takeBufferedBytes())
         return message
     }
 
     /// Returns the buffered bytes that have not been forwarded. Afterwards, `replace(in:)` returns its input unchanged.
-    mutating func rest() -> ByteBuffer {
+    mutating func takeBufferedBytes() -> ByteBuffer {
         isDone = true
         defer { buffer = ByteBuffer() }
         return buffer

@@ -106,10 +106,10 @@ public final class PartitionableEnsemble: Sendable {
     }
 
     /// Waits until exactly `count` election connections are open through the proxies.
-    func untilElectionConnections(_ count: Int) async { await links.untilElectionConnections(count) }
+    func waitForElectionConnections(_ count: Int) async { await links.waitForElectionConnections(count) }
 
     /// Clears all faults, so that all members can reach each other without delay.
     public func heal() async {
-        await links.pass()
+        await links.clearFaults()
     }
 }

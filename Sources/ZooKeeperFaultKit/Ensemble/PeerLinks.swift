@@ -39,9 +39,9 @@ final class PeerLinks: Sendable {
     var route: QuorumPorts.Route {
         { [links] from, to, direct in
             guard let proxies = links[Link(from: from, to: to)] else { return direct }
-            proxies.quorum.lead(to: .init(host: "127.0.0.1", port: direct.quorumPort))
+            proxies.quorum.setTarget(.init(host: "127.0.0.1", port: direct.quorumPort))
             let callback = links[Link(from: to, to: from)]?.election.port
-            proxies.election.lead(to: .init(host: "127.0.0.1", port: direct.electionPort, callbackPort: callback))
+            proxies.election.setTarget(.init(host: "127.0.0.1", port: direct.electionPort, callbackPort: callback))
             return QuorumAddress(quorumPort: proxies.quorum.port, electionPort: proxies.election.port)
         }
     }
@@ -56,7 +56,7 @@ final class PeerLinks: Sendable {
     }
 
     /// Waits until exactly `count` election connections are open through the proxies.
-    func untilElectionConnections(_ count: Int) async {
+    func waitForElectionConnections(_ count: Int) async {
         let proxies = links.values.map(\.election)
         await withTaskGroup { group in
             for proxy in proxies {
@@ -70,7 +70,7 @@ final class PeerLinks: Sendable {
         @Sendable func isReached() -> Bool { proxies.reduce(0) { $0 + $1.counters.openConnections } == count }
     }
 
-    func pass() async {
+    func clearFaults() async {
         for proxies in links.values {
             for proxy in proxies.both { await proxy.pass() }
         }

@@ -32,7 +32,7 @@ public struct HistoryChecker: Hashable, Sendable {
     ///
     /// - Parameter history: The history to check. Its events may be in any order.
     public func verdict(on history: LockHistory) -> HistoryVerdict {
-        let run = HistoryRun(history)
+        let run = HistoryTimeline(history)
         var verdict = HistoryVerdict()
         verdict.grants = run.holds.count
         for rule in Rule.allCases where rules.contains(rule) { verdict.violations += violations(of: rule, in: run) }
@@ -44,7 +44,7 @@ public struct HistoryChecker: Hashable, Sendable {
         return verdict
     }
 
-    private func violations(of rule: Rule, in run: HistoryRun) -> [Violation] {
+    private func violations(of rule: Rule, in run: HistoryTimeline) -> [Violation] {
         switch rule {
         case .tokenOrder: tokenOrder(run)
         case .fifo: fifo(run)
@@ -57,7 +57,7 @@ public struct HistoryChecker: Hashable, Sendable {
         }
     }
 
-    private func tokenOrder(_ run: HistoryRun) -> [Violation] {
+    private func tokenOrder(_ run: HistoryTimeline) -> [Violation] {
         var violations: [Violation] = []
         var largest: FencingToken?
         for hold in run.holds {
@@ -69,15 +69,15 @@ public struct HistoryChecker: Hashable, Sendable {
         return violations
     }
 
-    private func fifo(_ run: HistoryRun) -> [Violation] {
+    private func fifo(_ run: HistoryTimeline) -> [Violation] {
         var violations: [(start: ContinuousClock.Instant, violation: Violation)] = []
-        var places = run.places(lag: observationLag)[...]
+        var places = run.positions(lag: observationLag)[...]
         /// Among the queue entries whose `czxid` is smaller than the hold's token, the one that left the queue last.
-        var last: HistoryRun.Place?
+        var last: HistoryTimeline.Position?
         for hold in run.holds.sorted(by: { $0.token < $1.token }) {
             while let next = places.first, next.czxid < hold.token.rawValue {
                 places = places.dropFirst()
-                if last.map({ $0.waitsLess(than: next) }) ?? true { last = next }
+                if last.map({ $0.leaves(before: next) }) ?? true { last = next }
             }
             guard let last, last.contender != hold.contender, last.waits(at: hold.start) else { continue }
             violations.append((hold.start, .fifo(hold.contender, overtaking: last.contender)))
@@ -85,10 +85,10 @@ public struct HistoryChecker: Hashable, Sendable {
         return violations.sorted { $0.start < $1.start }.map(\.violation)
     }
 
-    private func overlaps(_ run: HistoryRun) -> [Violation] {
+    private func overlaps(_ run: HistoryTimeline) -> [Violation] {
         var violations: [Violation] = []
-        var open: [HistoryRun.Claim] = []
-        for claim in run.claims {
+        var open: [HistoryTimeline.ValidityPeriod] = []
+        for claim in run.validityPeriods {
             // A validity period that ends at exactly the instant when the next one begins does not overlap it.
             open.removeAll { $0.end.map { $0 <= claim.start } ?? false }
             let taken = open.reduce(0) { $0 + ($1.contender == claim.contender ? 0 : $1.contender.permits) }
@@ -102,7 +102,7 @@ public struct HistoryChecker: Hashable, Sendable {
         return violations
     }
 
-    private func stuckWaiters(_ run: HistoryRun) -> [Violation] {
+    private func stuckWaiters(_ run: HistoryTimeline) -> [Violation] {
         run.waits.compactMap { wait in
             if let end = wait.end, patience.map({ end - wait.start <= $0 }) ?? true { return nil }
             // The wait is still in progress and may yet finish within the limit.
@@ -111,7 +111,7 @@ public struct HistoryChecker: Hashable, Sendable {
         }
     }
 
-    private func writes(_ run: HistoryRun) -> [Violation] {
+    private func writes(_ run: HistoryTimeline) -> [Violation] {
         var violations: [Violation] = []
         var newest: FencingToken?
         for (token, isAccepted) in run.writes {
@@ -125,13 +125,13 @@ public struct HistoryChecker: Hashable, Sendable {
         return violations
     }
 
-    private func lateCancellation(_ hold: HistoryRun.Hold, in run: HistoryRun) -> Violation? {
+    private func lateCancellation(_ hold: HistoryTimeline.Hold, in run: HistoryTimeline) -> Violation? {
         guard let deadline = hold.missedDeadline(upTo: run.end) else { return nil }
         return .lateCancellation(hold.contender, by: hold.stopped.map { $0 - deadline })
     }
 
-    private func heldAfterDeletion(_ hold: HistoryRun.Hold, in run: HistoryRun) -> Violation? {
-        guard let deleted = hold.deleted, let last = hold.claims.last else { return nil }
+    private func heldAfterDeletion(_ hold: HistoryTimeline.Hold, in run: HistoryTimeline) -> Violation? {
+        guard let deleted = hold.deleted, let last = hold.validityPeriods.last else { return nil }
         let end = last.end ?? run.end
         return end > deleted ? .heldAfterDeletion(hold.contender, for: end - deleted) : nil
     }

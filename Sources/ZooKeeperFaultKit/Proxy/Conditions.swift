@@ -11,7 +11,7 @@ struct Conditions: Hashable, Sendable {
 }
 
 /// The network conditions for both directions.
-struct ConditionsBothWays: Hashable, Sendable {
+struct BidirectionalConditions: Hashable, Sendable {
     var toServer = Conditions()
     var toClient = Conditions()
 

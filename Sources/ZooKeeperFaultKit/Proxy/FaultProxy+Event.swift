@@ -50,7 +50,7 @@ extension FaultProxy {
 }
 
 /// A proxy's counters and event streams. Safe to use from any task.
-final class Report: Sendable {
+final class ProxyReporter: Sendable {
     typealias Event = FaultProxy.Event
 
     private struct State {
@@ -68,7 +68,7 @@ final class Report: Sendable {
         state.withLock { change(&$0.counters) }
     }
 
-    func tell(_ event: Event) {
+    func publish(_ event: Event) {
         let subscribers = state.withLock { Array($0.subscribers.values) }
         for subscriber in subscribers { subscriber.yield(event) }
     }

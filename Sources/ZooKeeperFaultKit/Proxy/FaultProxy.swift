@@ -32,7 +32,7 @@ public final class FaultProxy: Sendable {
     }
 
     /// The kind of traffic that a proxy carries.
-    enum Cargo: Sendable {
+    enum TrafficKind: Sendable {
         /// The ZooKeeper client protocol, which is parsed so that replies can be counted. Other data is forwarded
         /// unchanged.
         case clients
@@ -53,7 +53,7 @@ public final class FaultProxy: Sendable {
     private let destination: Destination
     private let eventLoop: any EventLoop
     private let core: NIOLoopBound<ProxyCore>
-    private let report: Report
+    private let report: ProxyReporter
     private let isClosed = Flag()
 
     /// Creates a proxy that listens on a free port.
@@ -61,11 +61,12 @@ public final class FaultProxy: Sendable {
     /// - Parameter target: The address to connect to, or `nil` if ``setTarget(_:)`` sets it before the first
     ///   connection.
     /// - Throws: `noFreePort`.
-    init(to target: Target?, carries cargo: Cargo, seed: UInt64, on eventLoop: any EventLoop) async throws(TestKitError)
+    init(to target: Target?, carries cargo: TrafficKind, seed: UInt64, on eventLoop: any EventLoop)
+        async throws(TestKitError)
     {
         let reservation = try PortReservation.any()
         let port = reservation.port
-        let (report, destination) = (Report(), Destination(target))
+        let (report, destination) = (ProxyReporter(), Destination(target))
         self.reservation = reservation
         self.report = report
         self.eventLoop = eventLoop
@@ -144,7 +145,7 @@ public final class FaultProxy: Sendable {
     public var events: some AsyncSequence<Event, Never> & Sendable { report.events() }
 
     /// Sets the target address for all future connections.
-    func lead(to target: Target) {
+    func setTarget(_ target: Target) {
         destination.current = target
     }
 

@@ -4,7 +4,7 @@ import NIOCore
 struct FrameSplitter {
     private var buffer = ByteBuffer()
     /// Whether the stream turned out not to use this framing, as with a four-letter command.
-    private(set) var isForeign = false
+    private(set) var isUnframed = false
 
     /// The maximum frame length. Servers send and accept far less, as `jute.maxbuffer` defaults to 1 MB. A four-letter
     /// command, when read as a length, is far larger than this limit.
@@ -18,9 +18,9 @@ struct FrameSplitter {
     /// Returns the next complete frame, including its length prefix. Returns `nil` if more data is needed or the stream
     /// is not framed.
     mutating func next() -> ByteBuffer? {
-        guard !isForeign, let length = buffer.getInteger(at: buffer.readerIndex, as: Int32.self) else { return nil }
+        guard !isUnframed, let length = buffer.getInteger(at: buffer.readerIndex, as: Int32.self) else { return nil }
         guard (0...Self.maximumFrameLength).contains(Int(length)) else {
-            isForeign = true
+            isUnframed = true
             return nil
         }
         guard let frame = buffer.readSlice(length: 4 + Int(length)) else { return nil }
@@ -29,7 +29,7 @@ struct FrameSplitter {
     }
 
     /// Removes and returns the buffered bytes that do not form a complete frame.
-    mutating func takeRest() -> ByteBuffer {
+    mutating func takeBufferedBytes() -> ByteBuffer {
         defer { buffer = ByteBuffer() }
         return buffer
     }

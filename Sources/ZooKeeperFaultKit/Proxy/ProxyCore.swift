@@ -10,12 +10,12 @@ final class ProxyCore {
 
     let eventLoop: any EventLoop
     private let reservation: PortReservation
-    let carries: FaultProxy.Cargo
-    let report: Report
+    let carries: FaultProxy.TrafficKind
+    let report: ProxyReporter
     var generator: SeededGenerator
     let target: @Sendable () -> Target?
     /// The conditions for future connections.
-    private var conditions = ConditionsBothWays()
+    private var conditions = BidirectionalConditions()
     private var refusal: FaultProxy.Refusal?
     private var countdown: ReplyCountdown?
     private var relays: [Int: Relay] = [:]
@@ -26,8 +26,8 @@ final class ProxyCore {
     private var isClosed = false
 
     init(
-        on eventLoop: any EventLoop, _ reservation: PortReservation, carries: FaultProxy.Cargo, seed: UInt64,
-        report: Report, target: @escaping @Sendable () -> Target?
+        on eventLoop: any EventLoop, _ reservation: PortReservation, carries: FaultProxy.TrafficKind, seed: UInt64,
+        report: ProxyReporter, target: @escaping @Sendable () -> Target?
     ) {
         self.eventLoop = eventLoop
         self.reservation = reservation
@@ -73,7 +73,7 @@ final class ProxyCore {
     private func accepted(_ channel: any Channel) throws {
         guard !isClosed, refusal == nil else {
             report.count { $0.refused += 1 }
-            report.tell(.refused)
+            report.publish(.refused)
             channel.close(promise: nil)
             return
         }
@@ -85,7 +85,7 @@ final class ProxyCore {
             $0.connections += 1
             $0.openConnections += 1
         }
-        report.tell(.opened(connection: relay.number))
+        report.publish(.opened(connection: relay.number))
         relay.start()
     }
 
@@ -109,7 +109,7 @@ final class ProxyCore {
     func removed(_ relay: Relay) {
         relays[relay.number] = nil
         report.count { $0.openConnections -= 1 }
-        report.tell(.closed(connection: relay.number))
+        report.publish(.closed(connection: relay.number))
     }
 
     func count(_ bytes: Int, _ side: Side) {
@@ -152,8 +152,8 @@ final class ProxyCore {
     }
 
     /// Counts a reply, and returns whether to drop it.
-    func isToBeDropped(_ opcode: Opcode, on connection: Int) -> Bool {
-        let isDropped = countdown?.isOver(with: opcode) ?? false
+    func shouldDropReply(_ opcode: Opcode, on connection: Int) -> Bool {
+        let isDropped = countdown?.countReply(to: opcode) ?? false
         report.count {
             $0.replies += 1
             if isDropped { $0.repliesDropped += 1 }
@@ -161,7 +161,7 @@ final class ProxyCore {
         guard isDropped, let countdown else { return false }
         self.countdown = nil
         let reply = FaultProxy.DroppedReply(connection: connection, number: countdown.number, opcode: opcode)
-        report.tell(.replyDropped(reply))
+        report.publish(.replyDropped(reply))
         countdown.drop.outcome.resolve(reply)
         return true
     }

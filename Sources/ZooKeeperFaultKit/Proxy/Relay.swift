@@ -19,10 +19,10 @@ final class Relay {
     /// Whether the connection is about to close, in which case incoming data is ignored.
     private var isClosing = false
     private var isFinished = false
-    private var toServer: Flow
-    private var toClient: Flow
+    private var toServer: DelayQueue
+    private var toClient: DelayQueue
     /// The protocol parser, or `nil` if the proxy does not parse its traffic.
-    private var conversation: Conversation?
+    private var conversation: ProtocolParser?
     /// Rewrites the callback address on a leader election connection. It is `nil` for other connections.
     private var greeting: ElectionGreeting?
     private var timers: [Side: Scheduled<Void>] = [:]
@@ -38,13 +38,13 @@ final class Relay {
         return finishedPromise.futureResult
     }
 
-    init(_ number: Int, client: any Channel, of core: ProxyCore, _ conditions: ConditionsBothWays) {
+    init(_ number: Int, client: any Channel, of core: ProxyCore, _ conditions: BidirectionalConditions) {
         self.number = number
         self.core = core
         self.client = .open(client)
-        toServer = Flow(conditions.toServer)
-        toClient = Flow(conditions.toClient)
-        conversation = core.carries == .clients ? Conversation() : nil
+        toServer = DelayQueue(conditions.toServer)
+        toClient = DelayQueue(conditions.toClient)
+        conversation = core.carries == .clients ? ProtocolParser() : nil
         greeting = core.target()?.callbackPort.map { ElectionGreeting(callbackPort: $0) }
     }
 
@@ -104,19 +104,19 @@ final class Relay {
         }
     }
 
-    private func forwardToClient(_ pieces: [Conversation.Piece]) {
+    private func forwardToClient(_ pieces: [ProtocolParser.Frame]) {
         for piece in pieces {
             switch piece.kind {
             case .reply(let opcode):
-                if core.isToBeDropped(opcode, on: number) {
+                if core.shouldDropReply(opcode, on: number) {
                     isClosing = true
                     // Deliver the earlier replies to the client, then close the connection.
                     send(.cut, to: .client)
                     close(.server)
                     return
                 }
-            case .watchEvent: core.report.tell(.watchEvent(connection: number))
-            case .housekeeping, .foreign: break
+            case .watchEvent: core.report.publish(.watchEvent(connection: number))
+            case .housekeeping, .unrecognized: break
             }
             send(.bytes(piece.bytes), to: .client)
         }
@@ -125,7 +125,7 @@ final class Relay {
     /// Handles end-of-file from one side.
     func ended(_ side: Side) {
         if side == .server, !isClosing, let rest = conversation?.replyEnded() { forwardToClient(rest) }
-        if side == .client, !isClosing, let rest = greeting?.rest(), rest.readableBytes > 0 {
+        if side == .client, !isClosing, let rest = greeting?.takeBufferedBytes(), rest.readableBytes > 0 {
             send(.bytes(rest), to: .server)
         }
         send(.end, to: side.other)
@@ -140,7 +140,7 @@ final class Relay {
         ended(side)
         // If end-of-file has already been forwarded to the other side, close that side too, because nothing that it
         // sends can be delivered any more.
-        if flow(to: side.other, { $0.isOver }) { afterLastWrite(to: side.other) { self.close(side.other) } }
+        if flow(to: side.other, { $0.isFinished }) { afterLastWrite(to: side.other) { self.close(side.other) } }
         // The calls above may have closed the other end, too.
         if !isFinished, case .closed = client, case .closed = server {
             isFinished = true
@@ -157,7 +157,7 @@ final class Relay {
 
     // MARK: Forwarding
 
-    func apply(_ conditions: ConditionsBothWays) {
+    func apply(_ conditions: BidirectionalConditions) {
         toServer.apply(conditions.toServer, at: .now)
         toClient.apply(conditions.toClient, at: .now)
         connectIfPossible()
@@ -165,11 +165,11 @@ final class Relay {
         pump(.client)
     }
 
-    var conditions: ConditionsBothWays {
-        ConditionsBothWays(toServer: toServer.conditions, toClient: toClient.conditions)
+    var conditions: BidirectionalConditions {
+        BidirectionalConditions(toServer: toServer.conditions, toClient: toClient.conditions)
     }
 
-    private func send(_ item: Flow.Item, to side: Side) {
+    private func send(_ item: DelayQueue.Item, to side: Side) {
         flow(to: side) { $0.append(item, at: .now, using: &core.generator) }
         pump(side)
     }
@@ -185,7 +185,7 @@ final class Relay {
         }
     }
 
-    private func deliver(_ item: Flow.Item, to side: Side, _ channel: any Channel) {
+    private func deliver(_ item: DelayQueue.Item, to side: Side, _ channel: any Channel) {
         switch item {
         case .bytes(let bytes):
             core.count(bytes.readableBytes, side)
@@ -246,7 +246,7 @@ final class Relay {
     }
 
     @discardableResult
-    private func flow<R>(to side: Side, _ body: (inout Flow) -> R) -> R {
+    private func flow<R>(to side: Side, _ body: (inout DelayQueue) -> R) -> R {
         side == .client ? body(&toClient) : body(&toServer)
     }
 }

@@ -30,7 +30,7 @@ struct ReplyCountdown {
     }
 
     /// Counts a reply, and returns whether it is the one to drop. Do not call this again after it has returned `true`.
-    mutating func isOver(with reply: Opcode) -> Bool {
+    mutating func countReply(to reply: Opcode) -> Bool {
         guard opcode == nil || opcode == reply else { return false }
         seen += 1
         return seen == number

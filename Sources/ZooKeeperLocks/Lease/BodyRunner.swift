@@ -12,11 +12,11 @@ protocol BodyRunner: AnyObject, Sendable {
 
     /// Registers `stop` to be called if the body must be cancelled because the resource is lost. Returns an ID for
     /// ``removeStopHandler(_:)``.
-    func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
-    func forgetStop(_ id: BodyStopID)
+    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID
+    func removeStopHandler(_ id: BodyStopID)
 
     /// Releases any resources that are still held.
-    func giveBack(after end: BodyEnd) async
+    func release(after end: BodyEnd) async
 
     /// Whether the body is cancelled when the calling task's service begins a graceful shutdown.
     var endsWithService: Bool { get }
@@ -32,7 +32,7 @@ struct BodyStopID: Sendable {
 /// How a body ended.
 enum BodyEnd: Sendable {
     /// The resource was lost before the body started.
-    case notBegun
+    case notStarted
     case failed
     case finished
 }
@@ -57,7 +57,7 @@ extension BodyRunner {
             var lost: LockError?
             let span = LockSpan("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
-            let stop = stopWhenOver { running.cancel() }
+            let stop = addStopHandler { running.cancel() }
             func begin(_ task: () -> Task<Void, any Error>) -> Task<Void, any Error> {
                 func inScope() -> Task<Void, any Error> { running.start { ReentrantScope.start(in: scope, task) } }
                 return span?.around(inScope) ?? inScope()
@@ -74,13 +74,13 @@ extension BodyRunner {
                     guard lost == nil else { return }
                     hasBegun = true
                     // The body ends here, but nested scopes that joined the lease may still be running.
-                    defer { lost = lossError(scope == nil ? .over : .running) }
+                    defer { lost = lossError(scope == nil ? .ended : .running) }
                     result = try await body(self)
                 }
             }
             let ended = await withTaskCancellationHandler {
                 if endsWithService {
-                    await ServiceShutdown.whileObserved {
+                    await ServiceShutdown.observe {
                         _ = await task.result
                     } onShutdown: {
                         running.cancel()
@@ -93,13 +93,13 @@ extension BodyRunner {
             // Nested scopes run under this lease, so wait for them even if the body did not await their tasks.
             if let scope {
                 await scope.end()
-                let finalLoss = lossError(.over)
+                let finalLoss = lossError(.ended)
                 lost = lost ?? finalLoss
             }
-            forgetStop(stop)
+            removeStopHandler(stop)
             span?.end(ended.hasOwnError ? ended.error : lost)
-            await giveBack(after: !hasBegun ? .notBegun : result == nil ? .failed : .finished)
-            scope?.leaveOuter()
+            await release(after: !hasBegun ? .notStarted : result == nil ? .failed : .finished)
+            scope?.leaveEnclosingScope()
             if let lost, !ended.hasOwnError { throw lost }
             try ended.get()
             guard let result else { throw LockError.cancelled(path) }
@@ -110,28 +110,28 @@ extension BodyRunner {
 
 extension Lease: BodyRunner {
     func lossError(_ stage: BodyStage) -> LockError? {
-        lossByNow(stage).map { .lost(path, $0, token: fencingToken) }
+        currentLoss(stage).map { .lost(path, $0, token: fencingToken) }
     }
 
     var client: ZooKeeperClient { contender.client }
 
-    func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
+    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
         let handler = holder.onLoss { [weak holder, origin, isNested] _ in
             stop()
             // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
-            if !isNested { holder?.watchOverrun(origin: origin) }
+            if !isNested { holder?.scheduleOverrunCheck(origin: origin) }
         }
         guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
         let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { stop() } }
         return BodyStopID(lossHandler: handler, observer: observer?.0)
     }
 
-    func forgetStop(_ id: BodyStopID) {
-        holder.forgetLossHandler(id.lossHandler)
+    func removeStopHandler(_ id: BodyStopID) {
+        holder.removeLossHandler(id.lossHandler)
         if let observer = id.observer { contender.session?.removeObserver(observer) }
     }
 
-    func giveBack(after end: BodyEnd) async { await release() }
+    func release(after end: BodyEnd) async { await release() }
 
     var endsWithService: Bool { contender.configuration.bodyEndsAtShutdown && !contender.configuration.bodyIsService }
 }
@@ -141,14 +141,14 @@ extension Result where Success == Void, Failure == any Error {
 
     /// Whether the body failed for a reason other than its cancellation.
     fileprivate var hasOwnError: Bool {
-        if case .failure(let error) = self { !error.saysNoMoreThanCancelled } else { false }
+        if case .failure(let error) = self { !error.isCancellation } else { false }
     }
 }
 
 extension Error {
     /// Whether the error only reports that the task was cancelled. This covers `CancellationError` and the errors that
     /// this library throws on cancellation.
-    var saysNoMoreThanCancelled: Bool {
+    var isCancellation: Bool {
         switch self as any Error {
         case is CancellationError, ZooKeeperError.Code.cancelled, LockError.cancelled: true
         default: false

@@ -13,7 +13,7 @@ struct EnclosingLeases {
 
     init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
         entries = bodies.compactMap { enclosing in
-            guard enclosing.body.belongs(to: client), let lease = enclosing.body.lease, !lease.isGivenBack else {
+            guard enclosing.body.belongs(to: client), let lease = enclosing.body.lease, !lease.isLockReleased else {
                 return nil
             }
             return (lease, enclosing.awaitsCurrentTask)
@@ -24,7 +24,7 @@ struct EnclosingLeases {
     /// cancels the current task and so ends any wait.
     var awaitingCurrentTask: EnclosingLeases {
         var result = self
-        result.entries = entries.filter { $0.awaitsCurrentTask && $0.lease.lossByNow() == nil }
+        result.entries = entries.filter { $0.awaitsCurrentTask && $0.lease.currentLoss() == nil }
         return result
     }
 

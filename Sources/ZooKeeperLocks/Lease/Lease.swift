@@ -26,7 +26,7 @@ public final class Lease: Sendable {
         self.holder = holder
         origin = (file, line)
         nestedRelease = nil
-        holder.isHeld(as: ObservedHold(holder.contender.entrance.metrics))
+        holder.trackHold(ObservedHold(holder.contender.lockQueue.metrics))
     }
 
     /// Creates a nested lease that joins `lease`.
@@ -39,10 +39,10 @@ public final class Lease: Sendable {
 
     var contender: Contender { holder.contender }
 
-    private var isReleased: Bool { nestedRelease?.current != nil || isGivenBack }
+    private var isReleased: Bool { nestedRelease?.current != nil || isLockReleased }
 
     /// Whether the lock itself was released, either by this lease or by the lease that it joined.
-    var isGivenBack: Bool { holder.isReleased }
+    var isLockReleased: Bool { holder.isReleased }
 
     /// Whether this lease joined another lease, and therefore ends when that lease does.
     var isNested: Bool { nestedRelease != nil }
@@ -52,11 +52,11 @@ public final class Lease: Sendable {
     ///
     /// - Parameter stage: The body's new stage, if it has changed. It is ignored for a nested lease, which counts as
     ///   part of the outer lease's body.
-    func lossByNow(_ stage: BodyStage? = nil) -> LossReason? { holder.lossByNow(isNested ? nil : stage) }
+    func currentLoss(_ stage: BodyStage? = nil) -> LossReason? { holder.currentLoss(isNested ? nil : stage) }
 
     deinit {
-        guard nestedRelease == nil, !isGivenBack else { return }
-        if lossByNow() == nil {
+        guard nestedRelease == nil, !isLockReleased else { return }
+        if currentLoss() == nil {
             contender.client.configuration.logger.report(
                 .warning, "a lease was dropped without release(); releasing the lock now",
                 metadata: [
@@ -84,7 +84,7 @@ public final class Lease: Sendable {
 
     /// Whether the lease is held right now.
     public var isHeld: Bool {
-        lossByNow() == nil && !isReleased
+        currentLoss() == nil && !isReleased
     }
 
     /// Throws an error unless the lease is held. It only reads the clock, without suspending or using the network, so
@@ -93,7 +93,7 @@ public final class Lease: Sendable {
     /// - Throws: ``LockError/lost(_:_:token:)`` if the lease was lost or ``validUntil`` has passed;
     ///   ``LockError/released(_:)`` after a release.
     public func checkHeld() throws(LockError) {
-        if let loss = lossByNow() { throw .lost(path, loss, token: fencingToken) }
+        if let loss = currentLoss() { throw .lost(path, loss, token: fencingToken) }
         if isReleased { throw .released(path) }
     }
 
@@ -101,7 +101,7 @@ public final class Lease: Sendable {
     /// arrived. Reading it does not suspend or use the network, so it is suitable for inner loops. ``events`` reports
     /// each request as it arrives.
     public var revocation: RevocationRequest? {
-        guard case .revocationRequested(let request) = contender.withTenure(\.lastingEvent) else { return nil }
+        guard case .revocationRequested(let request) = contender.withHoldState(\.stickyEvent) else { return nil }
         return request
     }
 
@@ -115,7 +115,7 @@ public final class Lease: Sendable {
     ///   reconnections.
     public func proveHeld() async throws(LockError) {
         try checkHeld()
-        let result = await contender.prove()
+        let result = await contender.verifyHeld()
         try checkHeld()
         guard case .failure(let failure) = result else { return }
         throw failure.code == .cancelled

@@ -2,14 +2,14 @@ import Logging
 import ZooKeeper
 
 /// The object that backs a lease: a contender, or one turn on a contender that the tasks of a process share.
-protocol LeaseHolder: Tenured where Event == LeaseEvent {
+protocol LeaseHolder: HeldResource where Event == LeaseEvent {
     var contender: Contender { get }
 
     /// Returns the reason why the lease was lost, even if the loss has not been reported yet, or `nil` if it was not
     /// lost.
     ///
     /// - Parameter stage: The body's new stage, if it has changed.
-    func lossByNow(_ stage: BodyStage?) -> LossReason?
+    func currentLoss(_ stage: BodyStage?) -> LossReason?
 
     /// Starts the release. Returns `false` if it has already been started.
     @discardableResult func requestRelease() -> Bool
@@ -21,9 +21,9 @@ protocol LeaseHolder: Tenured where Event == LeaseEvent {
 extension LeaseHolder {
     /// Notifies all listeners of a loss, and arranges for any remaining znodes to be deleted once the lease has
     /// expired.
-    func lost(_ reason: LossReason) {
+    func handleLoss(_ reason: LossReason) {
         if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
-        tellLoss(reason)
+        notifyLoss(reason)
         cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() }
     }
 
@@ -32,9 +32,9 @@ extension LeaseHolder {
     ///
     /// The lease may already have expired, because a paused process or a suspended machine detects the loss only after
     /// it resumes. In that case, the body gets one more second to stop.
-    func watchOverrun(origin: (file: String, line: Int)) {
-        TimerThread.shared.schedule(at: max(contender.validUntil, .now + Self.timeToStop)) { [weak self] in
-            guard let self, withTenure(\.bodyStage) == .running else { return }
+    func scheduleOverrunCheck(origin: (file: String, line: Int)) {
+        TimerThread.shared.schedule(at: max(contender.validUntil, .now + Self.stopGracePeriod)) { [weak self] in
+            guard let self, withHoldState(\.bodyStage) == .running else { return }
             contender.client.configuration.logger.report(
                 .error, "a withLock body is still running after its lease expired because it ignores its cancellation",
                 metadata: [

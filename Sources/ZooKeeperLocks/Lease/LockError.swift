@@ -84,7 +84,7 @@ public struct Holder: Hashable, Sendable, CustomStringConvertible {
         hasher.combine(owner)
     }
 
-    public var description: String { ((owner.map { "\($0), " } ?? "") + node.string).plain }
+    public var description: String { ((owner.map { "\($0), " } ?? "") + node.string).sanitized }
 }
 
 /// The reason why a lock was lost.
@@ -112,7 +112,7 @@ public enum LossReason: Hashable, Sendable {
 }
 
 extension LockError: CustomStringConvertible {
-    public var description: String { text.plain }
+    public var description: String { text.sanitized }
 
     private var text: String {
         switch self {

@@ -124,6 +124,6 @@ extension Owner {
 extension Owner: CustomStringConvertible {
     /// The host, process ID and label, sanitized for terminals and logs.
     public var description: String {
-        ("\(host):\(pid)" + (label.map { " (\($0))" } ?? "")).plain
+        ("\(host):\(pid)" + (label.map { " (\($0))" } ?? "")).sanitized
     }
 }

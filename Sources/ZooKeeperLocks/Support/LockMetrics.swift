@@ -79,7 +79,7 @@ struct ObservedWait {
     private let observed: (metrics: LockMetrics, start: Uptime)?
     #endif
 
-    init(_ lockQueue: QueueEntrance) {
+    init(_ lockQueue: LockQueue) {
         span = LockSpan("zookeeper.lock.wait", lockQueue.path)
         #if MetricsSupport
         observed = lockQueue.metrics.map { ($0, .now) }

@@ -2,17 +2,17 @@
 /// A server or ensemble whose lifetime is limited to a closure.
 protocol Scoped: AnyObject, Sendable {
     /// Starts every server that is not running, and returns once they are serving requests.
-    func bringUp() async throws
+    func startServers() async throws
     /// Permanently shuts down all servers and removes their directories, even if the task is cancelled.
     func end() async throws(TestKitError)
 }
 
 extension TestServer: Scoped {
-    func bringUp() async throws { try await restart() }
+    func startServers() async throws { try await restart() }
 }
 
 extension TestEnsemble: Scoped {
-    func bringUp() async throws { try await start() }
+    func startServers() async throws { try await start() }
 }
 
 extension Scoped {
@@ -24,7 +24,7 @@ extension Scoped {
             try Task.checkCancellation()
             let new = try await make()
             do {
-                try await new.bringUp()
+                try await new.startServers()
                 return new
             } catch {
                 try? await new.end()

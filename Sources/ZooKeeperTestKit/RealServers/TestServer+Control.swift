@@ -67,7 +67,7 @@ extension TestServer {
             case .down: lifecycle = .launching
             case .up(let process, _) where process.hasEnded: lifecycle = .launching
             case .launching, .up: throw TestKitError(.busy, "Another restart of \(self.name) is in progress.")
-            case .over: throw notRunning("restart")
+            case .shutDown: throw notRunning("restart")
             }
         }
         let process: ServerProcess
@@ -85,7 +85,7 @@ extension TestServer {
         }
         do {
             guard isStillLaunching else { throw notRunning("restart") }
-            try await untilServing(process, exit)
+            try await waitUntilServing(process, exit)
         } catch {
             process.send(.kill)
             _ = await exit.value
@@ -95,9 +95,9 @@ extension TestServer {
 
     /// Kills the server and rejects all later restarts. Returns once the process has exited, even if the task is
     /// cancelled.
-    func killForGood() async {
+    func killPermanently() async {
         let last = lifecycle.withLock { lifecycle in
-            defer { lifecycle = .over }
+            defer { lifecycle = .shutDown }
             return lifecycle
         }
         guard case .up(let process, let exit) = last else { return }

@@ -19,7 +19,7 @@ extension TestServer {
     }
 
     /// Waits until `process` is serving requests. A different server on the same port does not count.
-    func untilServing(_ process: ServerProcess, _ exit: Task<String, Never>) async throws {
+    func waitUntilServing(_ process: ServerProcess, _ exit: Task<String, Never>) async throws {
         let deadline = ContinuousClock.now + configuration.startTimeout
         while true {
             if process.hasEnded {

@@ -20,7 +20,7 @@ public final class TestServer: Sendable {
         case down
         case launching
         case up(ServerProcess, exit: Task<String, Never>)
-        case over
+        case shutDown
     }
 
     let configuration: Configuration
@@ -96,7 +96,7 @@ public final class TestServer: Sendable {
     /// Permanently shuts down the server and removes its directory, even if the task is cancelled.
     func end() async throws(TestKitError) {
         // Kill instead of calling `stop`: a graceful JVM shutdown takes a third of a second, and the data is discarded.
-        await killForGood()
+        await killPermanently()
         await guardian.finish()
         if files.directoryExists || files.isBeingRemoved {
             await Guardian.sweep(directory: directory)

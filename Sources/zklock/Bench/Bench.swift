@@ -45,8 +45,8 @@ struct Bench: Sendable {
         return try await latency(of: .freeLock) { await (try lock.acquire()).release() }
     }
 
-    func handOvers() async throws -> BenchLatency {
-        let subject = BenchLatency.Subject.handOver(sessions: clients.count)
+    func handovers() async throws -> BenchLatency {
+        let subject = BenchLatency.Subject.handover(sessions: clients.count)
         // Shared by all tasks, but each one updates it only while holding the distributed lock.
         let log = Locked<(released: ContinuousClock.Instant?, times: [Duration])>((nil, []))
         let locks = try clients.map { try DistributedLock(queue, client: $0) }
@@ -105,7 +105,7 @@ struct Bench: Sendable {
                 group.addTask {
                     var count = 0
                     while case let elapsed = ContinuousClock.now - start, elapsed < duration {
-                        progress.tell("\(title): \(Int(elapsed / duration * 100)) %")
+                        progress.update("\(title): \(Int(elapsed / duration * 100)) %")
                         try await body(task)
                         count += 1
                     }

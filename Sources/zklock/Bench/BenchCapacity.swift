@@ -17,7 +17,7 @@ struct BenchCapacity: Sendable {
     var rate: Int
     var sessionTimeout: Duration
 
-    private var clients: Int { Int(Double(rate) * (sessionTimeout / .seconds(Session.upkeepsPerTimeout))) }
+    private var clients: Int { Int(Double(rate) * (sessionTimeout / .seconds(Session.renewalsPerTimeout))) }
     /// Grants per second. Each grant costs two writes: a create and a delete.
     private var grants: Int { rate / 2 }
 

@@ -87,7 +87,7 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
     private func measure(_ bench: Bench) async throws {
         let writes = try await bench.writes()
         guard report(writes, baseline: writes), report(try await bench.freeLocks(), baseline: writes),
-            report(try await bench.handOvers(), baseline: writes), capacity,
+            report(try await bench.handovers(), baseline: writes), capacity,
             report(try await bench.capacity(for: .reads))
         else { return }
         _ = report(try await bench.capacity(for: .writes))
@@ -95,15 +95,15 @@ struct BenchCommand: AsyncParsableCommand, CleansUp {
 
     /// - Returns: `false` if writing to standard output failed.
     private func report(_ latency: BenchLatency, baseline writes: BenchLatency) -> Bool {
-        guard let text = latency.text(beside: writes) else {
-            Zklock.complain("\(latency.subject.title): no samples were collected; use a longer --duration")
+        guard let text = latency.text(baseline: writes) else {
+            Zklock.printMessage("\(latency.subject.title): no samples were collected; use a longer --duration")
             return true
         }
-        return Zklock.show((json ? latency.json.text : text) + "\n")
+        return Zklock.writeOutput((json ? latency.json.text : text) + "\n")
     }
 
     /// - Returns: `false` if writing to standard output failed.
     private func report(_ capacity: BenchCapacity) -> Bool {
-        Zklock.show((json ? capacity.json.text : capacity.text) + "\n")
+        Zklock.writeOutput((json ? capacity.json.text : capacity.text) + "\n")
     }
 }

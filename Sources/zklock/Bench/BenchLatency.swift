@@ -5,13 +5,13 @@ import ZooKeeper
 struct BenchLatency: Sendable {
     enum Subject: Sendable {
         case write, freeLock
-        case handOver(sessions: Int)
+        case handover(sessions: Int)
 
         var title: String {
             switch self {
             case .write: "write a znode"
             case .freeLock: "acquire and release a free lock"
-            case .handOver(let sessions): "handover, \(sessions) sessions"
+            case .handover(let sessions): "handover, \(sessions) sessions"
             }
         }
 
@@ -19,7 +19,7 @@ struct BenchLatency: Sendable {
             switch self {
             case .write: "write"
             case .freeLock: "freeLock"
-            case .handOver: "handOver"
+            case .handover: "handOver"
             }
         }
 
@@ -28,7 +28,7 @@ struct BenchLatency: Sendable {
             switch self {
             case .write: nil
             case .freeLock: 2
-            case .handOver: 1
+            case .handover: 1
             }
         }
     }
@@ -50,7 +50,7 @@ struct BenchLatency: Sendable {
     /// Returns the human-readable result, or `nil` if there are no samples.
     ///
     /// - Parameter writes: The baseline latency of single writes.
-    func text(beside writes: BenchLatency) -> String? {
+    func text(baseline writes: BenchLatency) -> String? {
         guard let median = percentile(50), let slow = percentile(99) else { return nil }
         let line =
             "\(subject.title): p50 \(median.brief), p99 \(slow.brief), \(rate) per second (\(times.count) samples)"

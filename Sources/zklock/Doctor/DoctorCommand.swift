@@ -11,7 +11,7 @@ struct DoctorCommand: AsyncParsableCommand {
         discussion: """
             Queries each server for its role, opens a session, measures round-trip times, and acquires and releases a \
             test lock under the path. The exit status is 125 if any check fails; warnings do not affect it. zklock is \
-            tested with ZooKeeper \(ServerAnswer.testedVersions).
+            tested with ZooKeeper \(ServerResponse.testedVersions).
 
             A session timeout of less than four server ticks is an error, because two clients can then hold a lock at \
             the same time. The tick is read with the four-letter command conf. If a server does not allow that \
@@ -41,70 +41,70 @@ struct DoctorCommand: AsyncParsableCommand {
             await checkContainers(client, &findings)
             await client.close()
         } catch let error as ZooKeeperError {
-            findings.bad("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)
+            findings.failure("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)
         }
-        guard findings.areGood else { throw ExitCode(ExitStatus.failed.rawValue) }
+        guard findings.passed else { throw ExitCode(ExitStatus.failed.rawValue) }
     }
 
     private func checkLibrary(_ findings: inout Findings) {
         do throws(ZooKeeperError) {
             let client = try CClient.opened()
             if client.isThreaded {
-                findings.odd(
+                findings.warning(
                     "the C client in use is \(client.library), with two threads for each session",
                     "apt install libzookeeper-st2: the single-threaded build is faster, and is used if installed")
             } else {
-                findings.good("the C client in use is \(client.library), the single-threaded build")
+                findings.ok("the C client in use is \(client.library), the single-threaded build")
             }
         } catch {
-            findings.bad("no C client: \(error.detail)", "apt install libzookeeper-st2")
+            findings.failure("no C client: \(error.detail)", "apt install libzookeeper-st2")
         }
     }
 
     private func checkMembers(_ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
         var timings: [ServerTiming] = []
-        let servers = ServerProbe.servers(in: connection.checkedServers)
+        let servers = ServerProbe.servers(in: connection.connectString)
         for server in servers {
-            guard let text = await server.ask("srvr") else {
-                findings.bad(
+            guard let text = await server.sendCommand("srvr") else {
+                findings.failure(
                     "\(server.name) does not respond",
                     "check that it is running, that the port is correct, and that it does not require TLS")
                 continue
             }
-            let response = ServerAnswer(text)
+            let response = ServerResponse(text)
             guard let mode = response["Mode"] else {
                 if text.contains("not currently serving") {
-                    findings.odd("\(server.name) is running, but does not serve requests", Remedy.lostQuorum)
+                    findings.warning("\(server.name) is running, but does not serve requests", Remedy.lostQuorum)
                 } else {
-                    findings.odd(
+                    findings.warning(
                         "\(server.name) responds, but does not report its role",
                         "allow the srvr command in its configuration: 4lw.commands.whitelist=srvr")
                 }
                 continue
             }
             guard mode != "read-only" else {
-                findings.bad("\(server.name) is read-only, so it cannot grant locks", Remedy.lostQuorum)
+                findings.failure("\(server.name) is read-only, so it cannot grant locks", Remedy.lostQuorum)
                 continue
             }
             if mode == "leader" || mode == "standalone" { leaders += 1 }
             let version = response.version.map { $0.map(String.init).joined(separator: ".") } ?? "?"
-            findings.good(
+            findings.ok(
                 "\(server.name) is \(mode), version \(version), \(response["Connections"] ?? "?") connections")
-            if let version = response.version, ServerAnswer.mayLoseTransactions(version) {
-                findings.odd(
+            if let version = response.version, ServerResponse.mayLoseTransactions(version) {
+                findings.warning(
                     "\(server.name) may lose a transaction when a follower catches up",
                     "update it to 3.8.5, 3.9.4 or later")
-            } else if let version = response.version, !ServerAnswer.isTested(version) {
-                findings.odd(
+            } else if let version = response.version, !ServerResponse.isTested(version) {
+                findings.warning(
                     "\(server.name) is newer than the versions that zklock was tested with",
-                    "the tested versions are \(ServerAnswer.testedVersions): check for a newer zklock")
+                    "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
-            let settings = await server.ask("conf").map(ServerAnswer.init)
+            let settings = await server.sendCommand("conf").map(ServerResponse.init)
             timings.append(await ServerTiming(of: server, settings: settings, isObserver: mode == "observer"))
             if let limit = settings?["maxClientCnxns"] {
                 let advice = "each running or waiting zklock needs one"
-                findings.good(
+                findings.ok(
                     "\(server.name) accepts \(limit == "0" ? "any number of" : limit) connections from one address: "
                         + "\(advice)"
                 )
@@ -113,10 +113,10 @@ struct DoctorCommand: AsyncParsableCommand {
         let check = TimeoutCheck(servers: timings)
         for finding in check.findings { findings.add(finding) }
         if leaders == 0, servers.count > 1 {
-            findings.odd("none of these servers is the leader", "list all members in --servers")
+            findings.warning("none of these servers is the leader", "list all members in --servers")
         }
         if leaders > 1 {
-            findings.bad(
+            findings.failure(
                 "\(leaders) of these servers are leaders",
                 "they belong to different ensembles: list the members of only one")
         }
@@ -126,7 +126,7 @@ struct DoctorCommand: AsyncParsableCommand {
     private func checkSession(
         _ client: ZooKeeperClient, requested: Duration, _ check: TimeoutCheck, _ findings: inout Findings
     ) async {
-        findings.good("connected to \(client.connectedServer ?? "?")")
+        findings.ok("connected to \(client.connectedServer ?? "?")")
         do throws(ZooKeeperError) {
             var reads: [Duration] = []
             var writes: [Duration] = []
@@ -141,13 +141,13 @@ struct DoctorCommand: AsyncParsableCommand {
                     })
             }
             let worst = writes.max() ?? .zero
-            findings.good(
+            findings.ok(
                 "median latency: read \(Self.median(reads).brief), write \(Self.median(writes).brief); "
                     + "slowest write \(worst.brief)"
             )
             findings.add(check.finding(granted: client.sessionTimeout, requested: requested, worstWrite: worst))
         } catch {
-            findings.bad(
+            findings.failure(
                 "\(error)",
                 Remedy.text(for: error) ?? "the connection is too unreliable for locks, or the servers have no quorum")
         }
@@ -164,7 +164,7 @@ struct DoctorCommand: AsyncParsableCommand {
             let lease = try await lock.acquire(timeout: .seconds(10))
             let taken = ContinuousClock.now - start
             await lease.release()
-            findings.good(
+            findings.ok(
                 "acquired a new lock at \(lockPath) in \(taken.brief), "
                     + "including creating missing parents, with token \(lease.fencingToken)"
             )
@@ -173,7 +173,7 @@ struct DoctorCommand: AsyncParsableCommand {
             try? await client.delete(lockPath)
             if path == nil { try? await client.delete(root) }
         } catch {
-            findings.bad("cannot acquire a lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
+            findings.failure("cannot acquire a lock at \(lockPath): \(error)", Remedy.text(for: error) ?? "see above")
         }
     }
 
@@ -183,20 +183,20 @@ struct DoctorCommand: AsyncParsableCommand {
         let parent = path ?? .root
         guard let stat = try? await client.exists(parent) else { return }
         guard let advice = Self.adviceOnPaths(count: Int(stat.numChildren)) else {
-            return findings.good("\(parent) has \(stat.numChildren) children")
+            return findings.ok("\(parent) has \(stat.numChildren) children")
         }
-        findings.odd("\(parent) has \(stat.numChildren) children", advice)
+        findings.warning("\(parent) has \(stat.numChildren) children", advice)
     }
 
     /// The number of empty containers that a server removes per minute by default.
-    static let manyPaths = 10_000
+    static let containersRemovedPerMinute = 10_000
 
     /// Returns advice for a path with `count` children, or `nil` if the count is not a concern.
     static func adviceOnPaths(count: Int) -> String? {
-        guard count >= manyPaths else { return nil }
+        guard count >= containersRemovedPerMinute else { return nil }
         return
             "if each order or request has its own lock path, use a StripedLock: "
-            + "servers remove \(manyPaths) unused paths per minute, or as many as -Dznode.container.maxPerMinute allows"
+            + "servers remove \(containersRemovedPerMinute) unused paths per minute, or as many as -Dznode.container.maxPerMinute allows"
     }
 
     private static func time(

@@ -2,32 +2,32 @@ import ZooKeeper
 
 /// One result of `zklock doctor`. Warnings and failures include advice.
 enum Finding: Hashable, Sendable {
-    case good(String)
+    case ok(String)
     /// A warning, which does not affect the exit status.
-    case odd(String, String)
-    case bad(String, String)
+    case warning(String, String)
+    case failure(String, String)
 
     var text: String {
         switch self {
-        case .good(let text): "ok   \(text.plain)\n"
-        case .odd(let text, let advice): "hmm  \(text.plain)\n     → \(advice.plain)\n"
-        case .bad(let text, let advice): "BAD  \(text.plain)\n     → \(advice.plain)\n"
+        case .ok(let text): "ok   \(text.sanitized)\n"
+        case .warning(let text, let advice): "hmm  \(text.sanitized)\n     → \(advice.sanitized)\n"
+        case .failure(let text, let advice): "BAD  \(text.sanitized)\n     → \(advice.sanitized)\n"
         }
     }
 }
 
 /// Prints each finding immediately.
 struct Findings {
-    private(set) var areGood = true
+    private(set) var passed = true
 
     mutating func add(_ finding: Finding) {
-        if case .bad = finding { areGood = false }
-        Zklock.show(finding.text)
+        if case .failure = finding { passed = false }
+        Zklock.writeOutput(finding.text)
     }
 
-    mutating func good(_ text: String) { add(.good(text)) }
+    mutating func ok(_ text: String) { add(.ok(text)) }
 
-    mutating func odd(_ text: String, _ advice: String) { add(.odd(text, advice)) }
+    mutating func warning(_ text: String, _ advice: String) { add(.warning(text, advice)) }
 
-    mutating func bad(_ text: String, _ advice: String) { add(.bad(text, advice)) }
+    mutating func failure(_ text: String, _ advice: String) { add(.failure(text, advice)) }
 }

@@ -21,7 +21,7 @@ struct ServerProbe: Sendable {
     ///
     /// - Returns: The response, or `nil` if none arrives in time. If the command is not in `4lw.commands.whitelist`,
     ///   the response says so.
-    func ask(_ word: String) async -> String? {
+    func sendCommand(_ word: String) async -> String? {
         await exchange { connection in
             guard connection.send(Array(word.utf8)) else { return nil }
             return connection.receive(upTo: 1 << 20).map { String(decoding: $0, as: UTF8.self) }
@@ -73,7 +73,7 @@ struct ServerProbe: Sendable {
 }
 
 /// A server's response to a four-letter command, which has one name and value per line.
-struct ServerAnswer {
+struct ServerResponse {
     private let lines: [Substring]
 
     init(_ text: String) {

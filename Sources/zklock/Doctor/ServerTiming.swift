@@ -20,7 +20,7 @@ struct ServerTiming: Hashable, Sendable {
 
 extension ServerTiming {
     /// Reads the response to `conf`, or negotiates sessions if the server does not allow that command.
-    init(of server: ServerProbe, settings: ServerAnswer?, isObserver: Bool) async {
+    init(of server: ServerProbe, settings: ServerResponse?, isObserver: Bool) async {
         func duration(_ name: String) -> Duration? {
             guard let value = settings?[name].flatMap({ Int32($0) }), value > 0 else { return nil }
             return .milliseconds(value)

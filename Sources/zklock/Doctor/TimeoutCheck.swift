@@ -20,7 +20,8 @@ struct TimeoutCheck {
         for server in servers where server.tick == nil {
             let limits = server.timeouts.map { "; it grants \($0.lowerBound.brief) to \($0.upperBound.brief)" }
             findings.append(
-                .odd("the tick of \(server.name) is unknown\(limits ?? "")", "\(Self.allowConf), and run doctor again"))
+                .warning(
+                    "the tick of \(server.name) is unknown\(limits ?? "")", "\(Self.allowConf), and run doctor again"))
         }
         guard let tick else { return findings }
         let isReported = servers.contains { $0.reportedTick == tick }
@@ -28,16 +29,16 @@ struct TimeoutCheck {
             "the servers' tick is \(tick.brief)"
             + (isReported ? "" : ", assuming that their session timeout limits are the default 2 and 20 ticks")
         if servers.contains(where: { $0.tick != nil && $0.tick != tick }) {
-            findings.append(.odd(text, "some servers have a shorter tick: set the same tickTime on all members"))
+            findings.append(.warning(text, "some servers have a shorter tick: set the same tickTime on all members"))
         } else if tick * 4 > Self.libraryDefault {
             findings.append(
-                .odd(
+                .warning(
                     text,
                     "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
                         + "ticks: set tickTime=2000 on all members, or use at least \(Self.argument(tick * 4)) "
                         + "in every client"))
         } else {
-            findings.append(.good(text))
+            findings.append(.ok(text))
         }
         return findings
     }
@@ -47,13 +48,13 @@ struct TimeoutCheck {
     private static func unusableLimits(of server: ServerTiming) -> Finding? {
         guard let timeouts = server.timeouts else { return nil }
         if timeouts.lowerBound > longestAccepted {
-            return .bad(
+            return .failure(
                 "\(server.name) has a minimum session timeout of \(timeouts.lowerBound.brief), "
                     + "but clients accept at most \(longestAccepted.brief)",
                 "lower its minSessionTimeout, which is in milliseconds and defaults to twice its tickTime")
         }
         guard let tick = server.tick, timeouts.upperBound < tick * 4 else { return nil }
-        return .bad(
+        return .failure(
             "\(server.name) has a maximum session timeout of \(timeouts.upperBound.brief), which is less than 4 ticks",
             "raise its maxSessionTimeout to at least \(setting(tick * 4)), or lower its tickTime")
     }
@@ -66,32 +67,32 @@ struct TimeoutCheck {
         let needed = Self.recommended(worstWrite: worstWrite)
         let wanted = max(needed, (tick ?? .zero) * 4)
         if let tick, granted < tick * 4 {
-            return .bad(
+            return .failure(
                 "\(text): less than 4 ticks of \(tick.brief), so two clients can hold a lock at the same time",
                 advice(toUse: wanted))
         }
         guard isTickKnown, let tick else {
             let isAtMinimum = granted > requested || servers.contains { $0.timeouts?.lowerBound == granted }
-            return .odd(
+            return .warning(
                 "\(text): cannot be checked, because the tick is unknown"
                     + (isAtMinimum ? "; this is the servers' minimum, which by default is an unsafe 2 ticks" : "")
                     + (granted < needed ? "; it is too short for these round trips or a leader election" : ""),
                 "make sure that it is at least 4 times the servers' tickTime, or \(Self.allowConf)")
         }
         if granted < needed {
-            return .odd("\(text): too short for these round trips or a leader election", advice(toUse: wanted))
+            return .warning("\(text): too short for these round trips or a leader election", advice(toUse: wanted))
         }
         if granted < tick * 6, servers.contains(where: \.isObserver) {
-            return .odd(
+            return .warning(
                 "\(text): less than the 6 ticks that clients of an observer need if it uses observerMasterPort",
                 advice(toUse: tick * 6))
         }
         if granted > ConnectionOptions.sessionTimeouts.upperBound {
-            return .odd(
+            return .warning(
                 "\(text): a crashed holder's locks stay held for that long",
                 "lower the servers' minSessionTimeout, which is in milliseconds")
         }
-        return .good("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
+        return .ok("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
     }
 
     private func advice(toUse timeout: Duration) -> String {

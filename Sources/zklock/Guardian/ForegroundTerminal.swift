@@ -22,12 +22,12 @@ struct ForegroundTerminal {
     /// Restores the terminal settings after a command that was killed before it could restore them itself. This does
     /// not wait for pending output, because the terminal may be stopped.
     func restoreModes() {
-        guard var modes, isWithJob else { return }
+        guard var modes, isJobInForeground else { return }
         tcsetattr(descriptor, TCSANOW, &modes)
     }
 
     var group: pid_t { tcgetpgrp(descriptor) }
-    var isWithJob: Bool { group == job }
+    var isJobInForeground: Bool { group == job }
 
     func give(to group: pid_t) {
         tcsetpgrp(descriptor, group)

@@ -49,7 +49,7 @@ extension Guardian {
         guard child != nil, now >= killDue else { return }
         if !stop.isKilling {
             stop.isKilling = true
-            tell(.killing)
+            notify(.killing)
         }
         killAll()
         if now >= killDue + Self.killTimeout { finishWithSurvivors() }
@@ -58,12 +58,12 @@ extension Guardian {
     mutating func beginStop(overdue: Bool) {
         guard !isLost else { return }
         isLost = true
-        if !stop.hasBegun { endAll() }
-        tell(.stopping(overdue: overdue))
+        if !stop.hasBegun { stopAll() }
+        notify(.stopping(overdue: overdue))
     }
 
     /// Sends the stop signal to all processes and sets the kill deadline.
-    mutating func endAll() {
+    mutating func stopAll() {
         guard let child else { return }
         stop.begin(at: BootTime.now)
         // Signal the process group as a whole, as a terminal would. Then signal each process that has left the group.
@@ -79,7 +79,7 @@ extension Guardian {
     }
 
     /// Kills all processes and exits. Called when zklock has died, because the lease is then no longer renewed.
-    mutating func abandoned() -> Never {
+    mutating func killAllAndExit() -> Never {
         guard child != nil else { exit(0) }
         let end = BootTime.now + Self.killTimeout
         while BootTime.now < end {
@@ -101,7 +101,7 @@ extension Guardian {
         var status: Int32 = 0
         while case let pid = waitpid(-1, &status, WNOHANG), pid > 0 {
             if pid == child { self.status = status }
-            if pid == witness?.pid { witness = nil }
+            if pid == signalMonitor?.pid { signalMonitor = nil }
         }
     }
 
@@ -114,7 +114,7 @@ extension Guardian {
     /// descendants if it has no children.
     mutating func hasDescendants() -> Bool {
         // The signal monitor is also a child. Stop it once it is the only one left.
-        if let witness = witness?.pid, status != nil,
+        if let witness = signalMonitor?.pid, status != nil,
             ProcessTree.current().descendants(of: getpid()).allSatisfy({ $0.pid == witness })
         {
             takeTerminalBack()

@@ -32,7 +32,7 @@ struct Guardian {
     private let originalMask: SignalMask
     /// The pending start request. All messages queued behind it are read before the command starts, because the request
     /// may be out of date if the guardian was suspended.
-    private var start: GuardianOrder.Start?
+    private var start: GuardianRequest.Start?
     /// Signals to forward once the command has started.
     private var signals: [Int32] = []
     var child: pid_t?
@@ -47,9 +47,9 @@ struct Guardian {
     var isLost = false
     /// Whether the command was asked to step down as leader.
     private var isResigning = false
-    private var limitMonitor: ProcessReserve
+    private var limitMonitor: ProcessLimitMonitor
     /// The signal monitor in the command's process group, until it is reaped.
-    var witness: TerminalWitness?
+    var signalMonitor: TerminalSignalMonitor?
     private var hadTerminal = false
     /// Whether the command owned the terminal when it exited.
     private var endedWithTerminal = false
@@ -64,7 +64,7 @@ struct Guardian {
         self.command = command
         terminal = ForegroundTerminal(job: job)
         originalMask = mask
-        limitMonitor = ProcessReserve(isQuiet: isQuiet)
+        limitMonitor = ProcessLimitMonitor(isQuiet: isQuiet)
     }
 
     /// Runs the guardian's event loop until the process exits. The loop can block because the process has no other
@@ -109,16 +109,16 @@ struct Guardian {
     }
 
     private mutating func receiveRequest() {
-        guard let text = socket.receive() else { abandoned() }
-        if let request = GuardianOrder(text: text) { handle(request) }
+        guard let text = socket.receive() else { killAllAndExit() }
+        if let request = GuardianRequest(text: text) { handle(request) }
     }
 
-    private mutating func handle(_ request: GuardianOrder) {
+    private mutating func handle(_ request: GuardianRequest) {
         switch request {
-        case .ready: limitMonitor.isEnough()
+        case .ready: limitMonitor.stopChecking()
         case .start(let start):
             guard child == nil else { return }
-            limitMonitor.isEnough()
+            limitMonitor.stopChecking()
             stop = StopPlan(deadline: start.deadline, killAfter: start.killAfter, margin: start.margin)
             self.start = start
         case .extend(let deadline):
@@ -138,7 +138,7 @@ struct Guardian {
             }
         case .resume:
             guard let child, status == nil, !stop.hasBegun else { return }
-            if hadTerminal, let terminal, terminal.isWithJob { terminal.give(to: child) }
+            if hadTerminal, let terminal, terminal.isJobInForeground { terminal.give(to: child) }
             kill(-child, SIGCONT)
         case .stop:
             // If the command has just exited by itself, there is nothing left to stop.
@@ -146,7 +146,7 @@ struct Guardian {
         case .resign:
             guard start != nil || child != nil else { return }
             isResigning = true
-            tell(.resigning)
+            notify(.resigning)
             handle(.signal(start?.stopSignal ?? stopSignal))
         }
     }
@@ -164,35 +164,35 @@ struct Guardian {
 
     private mutating func cancelStart() {
         (start, signals, stop, isResigning) = (nil, [], StopPlan(), false)
-        tell(.refused)
+        notify(.notStarted)
     }
 
-    private mutating func begin(_ start: GuardianOrder.Start) {
+    private mutating func begin(_ start: GuardianRequest.Start) {
         (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
         setenv("ZKLOCK_PATH", start.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
         setenv(NestedLock.variable, NestedLock.nodes(and: start.node), 1)
         setenv("ZKLOCK_NODE", start.node, 1)
         setenv("ZKLOCK_TOKEN", start.token, 1)
-        let foreground = start.takesTerminal && terminal?.isWithJob == true ? terminal?.descriptor : nil
+        let foreground = start.takesTerminal && terminal?.isJobInForeground == true ? terminal?.descriptor : nil
         let process = ChildProcess(
             arguments: command, mask: originalMask, terminal: foreground)
-        if start.reportsTypedSignals, terminal != nil { witness = TerminalWitness(reportingTo: socket) }
+        if start.reportsTerminalSignals, terminal != nil { signalMonitor = TerminalSignalMonitor(reportingTo: socket) }
         switch process.start() {
         case .success(let pid):
-            witness?.join(group: pid)
+            signalMonitor?.join(group: pid)
             child = pid
-            tell(.started(pid: pid))
+            notify(.started(pid: pid))
         case .failure(let error):
             // The child may have become the foreground group before the launch failed.
             if let terminal, foreground != nil { terminal.give(to: terminal.job) }
-            witness?.dismiss()
-            tell(.failed(error.code))
+            signalMonitor?.stop()
+            notify(.failed(error.code))
             exit(0)
         }
     }
 
-    func tell(_ report: GuardianReport) {
+    func notify(_ report: GuardianReport) {
         socket.send(report.text)
     }
 
@@ -204,7 +204,7 @@ struct Guardian {
             var status: Int32 = 0
             let pid = waitpid(-1, &status, WNOHANG | WUNTRACED)
             guard pid > 0 else { return }
-            if pid == witness?.pid, WaitStatus(status).suspendedBy == nil { witness = nil }
+            if pid == signalMonitor?.pid, WaitStatus(status).suspendedBy == nil { signalMonitor = nil }
             guard pid == child else { continue }
             if let signal = WaitStatus(status).suspendedBy { suspended(by: signal) } else { self.status = status }
         }
@@ -213,7 +213,7 @@ struct Guardian {
     private mutating func suspended(by signal: Int32) {
         guard let child, !stop.hasBegun else { return }
         let isForeground = terminal?.group == child
-        if let terminal, !isForeground, terminal.isWithJob, signal == SIGTTIN || signal == SIGTTOU {
+        if let terminal, !isForeground, terminal.isJobInForeground, signal == SIGTTIN || signal == SIGTTOU {
             // The command started without the terminal because other processes in the job might use it. It has now
             // tried to access the terminal, so put it in the foreground.
             terminal.give(to: child)
@@ -225,7 +225,7 @@ struct Guardian {
         guard terminal != nil else { return }
         hadTerminal = isForeground
         if isForeground { terminal?.takeBack(from: child) }
-        tell(.suspended(signal))
+        notify(.suspended(signal))
     }
 
     /// Handles any processes that remain after the command has exited. If the command exited by itself, they are
@@ -233,14 +233,14 @@ struct Guardian {
     /// they are stopped, because they would otherwise keep working after the next holder has started.
     private mutating func ended(_ status: Int32) {
         guard hasDescendants() else { return finish(status, left: 0) }
-        if WaitStatus(status).endedBy != nil { return endAll() }
-        guard waitsForAll else { return isResigning ? endAll() : finish(status, left: 0) }
+        if WaitStatus(status).endedBy != nil { return stopAll() }
+        guard waitsForAll else { return isResigning ? stopAll() : finish(status, left: 0) }
         // This method runs again each time one of the remaining processes exits.
         guard !isWaitingForDescendants else { return }
         isWaitingForDescendants = true
         // From now on, keyboard signals should go to zklock.
         takeTerminalBack()
-        tell(.outlived)
+        notify(.waitingForDescendants)
     }
 
     /// Reports the command's exit and resets the state, so that the command can be started again under a new lease.
@@ -248,7 +248,7 @@ struct Guardian {
         takeTerminalBack()
         // A status above 128 is how shells report termination by a signal.
         if stop.hasBegun || WaitStatus(status).exitCode > 128 { terminal?.restoreModes() }
-        tell(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))
+        notify(.ended(status: status, stopped: isLost, left: left, hadTerminal: endedWithTerminal))
         child = nil
         self.status = nil
         stop = StopPlan()
@@ -258,8 +258,8 @@ struct Guardian {
 
     mutating func takeTerminalBack() {
         if let child, terminal?.takeBack(from: child) == true { endedWithTerminal = true }
-        witness?.dismiss()
-        witness = nil
+        signalMonitor?.stop()
+        signalMonitor = nil
     }
 }
 

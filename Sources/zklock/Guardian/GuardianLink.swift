@@ -45,7 +45,7 @@ final class GuardianLink: Sendable {
         // left the job's process group.
         let before = SignalMask.current
         SignalMask.all.apply()
-        ProcessReserve.letGuardianEndThis()
+        ProcessLimitMonitor.installExitHandler()
         let pid = ThisProcess.fork()
         if pid == 0 {
             parentEnd.close()
@@ -72,14 +72,14 @@ final class GuardianLink: Sendable {
         }
     }
 
-    func send(_ request: GuardianOrder) {
+    func send(_ request: GuardianRequest) {
         socket.send(request.text)
     }
 
     /// Sends the start request, then keeps the guardian updated with the lease deadline.
     ///
     /// - Parameter period: The interval between deadline updates.
-    func start(_ start: GuardianOrder.Start, with lease: Lease, every period: Duration) {
+    func start(_ start: GuardianRequest.Start, with lease: Lease, every period: Duration) {
         state.withLock { state in
             state.lease = lease
             state.lastDeadline = start.deadline
@@ -89,12 +89,12 @@ final class GuardianLink: Sendable {
     }
 
     /// Stops sending lease deadlines, because no command is running.
-    func end() {
+    func stopDeadlineUpdates() {
         state.withLock { $0.lease = nil }
     }
 
     /// Asks the guardian to exit.
-    func dismiss() {
+    func shutDown() {
         socket.finish()
         // A suspended guardian would not notice the closed socket, so kill it after a timeout.
         TimerThread.shared.schedule(at: .now + Self.exitTimeout) { [pid, exited] in
@@ -104,7 +104,7 @@ final class GuardianLink: Sendable {
 
     /// Waits for the guardian to exit. Also reaps any inherited processes that have exited, so that they are not passed
     /// on as zombies.
-    func ended() async {
+    func waitForExit() async {
         await exited.value()
         while waitpid(-1, nil, WNOHANG) > 0 {}
     }

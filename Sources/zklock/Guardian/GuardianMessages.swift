@@ -2,7 +2,7 @@ import Glibc
 
 /// A request from zklock to its guardian. Each request is one text message. The format is unversioned because both ends
 /// run the same binary.
-enum GuardianOrder: Hashable, Sendable {
+enum GuardianRequest: Hashable, Sendable {
     /// zklock has connected, so it has created all the threads that it needs.
     case ready
     /// The lock was acquired, so start the command.
@@ -36,7 +36,7 @@ enum GuardianOrder: Hashable, Sendable {
         /// Whether to hold the lock until all processes started by the command have exited.
         var waitsForAll = false
         /// Whether zklock needs ``GuardianReport/terminalSignal(_:)`` reports.
-        var reportsTypedSignals = false
+        var reportsTerminalSignals = false
     }
 
     var text: String {
@@ -46,7 +46,7 @@ enum GuardianOrder: Hashable, Sendable {
             [
                 "start", start.path, start.node, start.token, "\(start.deadline)", "\(start.killAfter)",
                 "\(start.margin)", "\(start.takesTerminal)", "\(start.stopSignal)", "\(start.waitsForAll)",
-                "\(start.reportsTypedSignals)",
+                "\(start.reportsTerminalSignals)",
             ].joined(separator: "\n")
         case .extend(let deadline): "extend\n\(deadline)"
         case .signal(let number): "signal\n\(number)"
@@ -69,7 +69,7 @@ enum GuardianOrder: Hashable, Sendable {
                 Start(
                     path: fields[1], node: fields[2], token: fields[3], deadline: deadline, killAfter: killAfter,
                     margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll,
-                    reportsTypedSignals: reportsTypedSignals))
+                    reportsTerminalSignals: reportsTypedSignals))
         case ("extend", 2):
             guard let deadline = Int64(fields[1]) else { return nil }
             self = .extend(deadline)
@@ -89,20 +89,20 @@ enum GuardianOrder: Hashable, Sendable {
 enum GuardianReport: Hashable, Sendable {
     case started(pid: Int32)
     /// The command was not started, because the lock was lost, or about to be lost.
-    case refused
+    case notStarted
     /// The command could not be started, with this `errno`.
     case failed(Int32)
     /// The command was suspended by this signal and is waiting for ``GuardianRequest/resume``.
     case suspended(Int32)
     /// The user pressed a key that made the terminal send this signal to the command; see ``TerminalSignalMonitor``.
-    case typed(Int32)
+    case terminalSignal(Int32)
     /// All processes were sent the stop signal. `overdue` is set if the cause was the approaching lease deadline
     /// instead of a request from zklock.
     case stopping(overdue: Bool)
     /// The resign request arrived before the command had exited by itself.
     case resigning
     /// The command has exited by itself, and the guardian is waiting for the processes that it started.
-    case outlived
+    case waitingForDescendants
     /// The remaining processes are being killed.
     case killing
     /// The command has exited. This is the last report for that command.
@@ -115,13 +115,13 @@ enum GuardianReport: Hashable, Sendable {
     var text: String {
         switch self {
         case .started(let pid): "started \(pid)"
-        case .refused: "refused"
+        case .notStarted: "refused"
         case .failed(let code): "failed \(code)"
         case .suspended(let signal): "suspended \(signal)"
-        case .typed(let signal): "typed \(signal)"
+        case .terminalSignal(let signal): "typed \(signal)"
         case .stopping(let overdue): "stopping \(overdue)"
         case .resigning: "resigning"
-        case .outlived: "outlived"
+        case .waitingForDescendants: "outlived"
         case .killing: "killing"
         case .ended(let status, let stopped, let left, let hadTerminal):
             "ended \(status) \(stopped) \(left) \(hadTerminal)"
@@ -133,13 +133,13 @@ enum GuardianReport: Hashable, Sendable {
         let number = fields.count > 1 ? Int32(fields[1]) : nil
         switch (fields.first, fields.count) {
         case ("started", 2): self = number.map { .started(pid: $0) } ?? .failed(0)
-        case ("refused", 1): self = .refused
+        case ("refused", 1): self = .notStarted
         case ("failed", 2): self = .failed(number ?? 0)
         case ("suspended", 2): self = .suspended(number ?? 0)
-        case ("typed", 2): self = .typed(number ?? 0)
+        case ("typed", 2): self = .terminalSignal(number ?? 0)
         case ("stopping", 2): self = .stopping(overdue: fields[1] == "true")
         case ("resigning", 1): self = .resigning
-        case ("outlived", 1): self = .outlived
+        case ("outlived", 1): self = .waitingForDescendants
         case ("killing", 1): self = .killing
         case ("ended", 5):
             guard let number, let left = Int(fields[3]) else { return nil }

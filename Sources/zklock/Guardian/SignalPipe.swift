@@ -41,7 +41,7 @@ enum SignalPipe {
     /// Ignores SIGTTOU and SIGPIPE. Writing a message then cannot suspend zklock while the command owns the terminal
     /// (`stty tostop`), or terminate it if the reader has closed the pipe. Call this only after forking the guardian,
     /// because the command must not inherit these settings.
-    static func ignoreTroubleWithMessages() {
+    static func ignoreOutputSignals() {
         signal(SIGTTOU, SIG_IGN)
         signal(SIGPIPE, SIG_IGN)
     }

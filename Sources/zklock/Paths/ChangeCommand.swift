@@ -53,7 +53,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
         }
         let client = try await ZooKeeperClient.connect(configuration)
         // A change waits for all holders unless the count already matches, so inside the lock it must not wait.
-        let mustNotWait = timeout == nil ? await NestedLock.isAround(on: path, client) : false
+        let mustNotWait = timeout == nil ? await NestedLock.isHeldByEnclosingRun(on: path, client) : false
         let timeout = mustNotWait ? .zero : timeout.map { max(min($0, minimumTimeout), begin + $0 - .now) }
         do throws(LockError) {
             if let permits {
@@ -70,7 +70,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
                     "this command is running under the same lock (see ZKLOCK_NODES) and would wait for itself: "
                         + "run it outside the lock")
             }
-            Zklock.complain("\(error)")
+            Zklock.printMessage("\(error)")
             throw ExitCode(ExitStatus.notObtained.rawValue)
         }
         await client.close()

@@ -17,11 +17,11 @@ struct CreateRootCommand: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() async throws {
-        let servers = connection.checkedServers
+        let servers = connection.connectString
         guard let slash = servers.firstIndex(of: "/"), servers[slash...] != "/" else {
             throw ValidationError("'\(servers)' has no chroot: use the form host:port/chroot")
         }
         try await ZooKeeperClient.createRoot(try connection.configuration())
-        Zklock.show("\(servers[slash...]) exists\n")
+        Zklock.writeOutput("\(servers[slash...]) exists\n")
     }
 }

@@ -45,7 +45,7 @@ struct BreakCommand: AsyncParsableCommand {
         let outcome = try await ZooKeeperClient.with(try connection.configuration()) { client in
             try await self.break(client)
         }
-        Zklock.complain(outcome)
+        Zklock.printMessage(outcome)
     }
 
     private func `break`(_ client: ZooKeeperClient) async throws -> String {
@@ -53,6 +53,6 @@ struct BreakCommand: AsyncParsableCommand {
         guard let entry = try await lock.break(token: token, after: grace) else {
             return "the contender with token \(token) left the queue by itself"
         }
-        return "deleted \(entry.node): \(QueueText.who(entry)) has lost \(path)"
+        return "deleted \(entry.node): \(QueueText.describe(entry)) has lost \(path)"
     }
 }

@@ -36,7 +36,7 @@ struct ListCommand: AsyncParsableCommand {
             guard queue.entries.isEmpty else { return (queue, LockSearchResult()) }
             defer { progress.clear() }
             let search = try await client.searchLocks(beneath: path) { [path] count in
-                progress.tell("\(path): \(count) znodes scanned")
+                progress.update("\(path): \(count) znodes scanned")
             }
             return (queue, search)
         }
@@ -46,7 +46,7 @@ struct ListCommand: AsyncParsableCommand {
         }
         show(queue, search.locks)
         if !search.denied.isEmpty {
-            Zklock.complain("the list may be incomplete: \(Self.permissionMessage(search.denied))")
+            Zklock.printMessage("the list may be incomplete: \(Self.permissionMessage(search.denied))")
         }
     }
 
@@ -54,12 +54,12 @@ struct ListCommand: AsyncParsableCommand {
         let now = Int64(time(nil)) * 1000
         if json {
             let lines = queue.entries.isEmpty ? locks.map(QueueText.line) : QueueText.lines(queue)
-            for line in lines { guard Zklock.show(line.text + "\n") else { return } }
+            for line in lines { guard Zklock.writeOutput(line.text + "\n") else { return } }
         } else if queue.entries.isEmpty {
-            if locks.isEmpty { return Zklock.complain("no locks are held at or under \(path)") }
-            Zklock.show(QueueText.table(locks, now: now))
+            if locks.isEmpty { return Zklock.printMessage("no locks are held at or under \(path)") }
+            Zklock.writeOutput(QueueText.table(locks, now: now))
         } else {
-            Zklock.show(QueueText.table(queue, now: now))
+            Zklock.writeOutput(QueueText.table(queue, now: now))
         }
     }
 

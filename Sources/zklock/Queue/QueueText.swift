@@ -5,12 +5,12 @@ import ZooKeeperLocks
 /// Formats queues as human-readable tables and as JSON.
 enum QueueText {
     static func table(_ queue: QueueSnapshot, now: Int64) -> String {
-        guard !queue.entries.isEmpty else { return "\(queue.path): free".plain + "\n" + others(queue) }
+        guard !queue.entries.isEmpty else { return "\(queue.path): free".sanitized + "\n" + others(queue) }
         var rows = [["", "TOKEN", "SINCE", "WHO", "NODE"]]
         for (index, entry) in queue.entries.enumerated() {
             rows.append([
                 index == 0 ? holds(queue, now) : index < queue.holders.count ? "holds" : "\(index)",
-                "\(entry.fencingToken)", age(entry, now), who(entry),
+                "\(entry.fencingToken)", age(entry, now), describe(entry),
                 String(entry.node.name),
             ])
         }
@@ -22,7 +22,7 @@ enum QueueText {
         for lock in locks {
             rows.append([
                 lock.path.string, "\(lock.waiting)", "\(lock.holder.fencingToken)", age(lock.holder, now),
-                who(lock.holder),
+                describe(lock.holder),
             ])
         }
         return aligned(rows)
@@ -94,23 +94,23 @@ enum QueueText {
     }
 
     /// Describes the holder of a lock, for a message.
-    static func held(by entry: QueueEntry) -> String { "held by \(who(entry)), token \(entry.fencingToken)" }
+    static func held(by entry: QueueEntry) -> String { "held by \(describe(entry)), token \(entry.fencingToken)" }
 
     /// Describes a contender. The text may have control characters, which are replaced when it is printed.
-    static func who(_ entry: QueueEntry) -> String {
+    static func describe(_ entry: QueueEntry) -> String {
         if entry.isHidden { return "\(entry) (no read permission)" }
         return entry.description + (entry.session == 0 ? " (persistent until deleted manually)" : "")
             + (entry.revocation == nil ? "" : " (revocation requested)")
     }
 
     private static func others(_ queue: QueueSnapshot) -> String {
-        queue.others.isEmpty ? "" : "other child znodes: \(queue.others.joined(separator: ", "))".plain + "\n"
+        queue.others.isEmpty ? "" : "other child znodes: \(queue.others.joined(separator: ", "))".sanitized + "\n"
     }
 
     /// Returns the rows with aligned columns. Control characters in the cells are replaced, so that they cannot affect
     /// the terminal.
     static func aligned(_ rows: [[String]]) -> String {
-        let rows = rows.map { $0.map(\.plain) }
+        let rows = rows.map { $0.map(\.sanitized) }
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
             rows.map { $0.indices.contains(column) ? $0[column].columns : 0 }.max() ?? 0

@@ -49,7 +49,7 @@ struct RevokeCommand: AsyncParsableCommand {
         let (text, status) = try await ZooKeeperClient.with(try connection.configuration()) { client in
             try await revoke(client)
         }
-        Zklock.complain(text)
+        Zklock.printMessage(text)
         if let status { throw ExitCode(status.rawValue) }
     }
 
@@ -57,9 +57,9 @@ struct RevokeCommand: AsyncParsableCommand {
         let lock = try DistributedLock(path, client: client)
         let target = try await lock.revoke(token: token, reason: reason)
         guard let target else { return ("\(path): the lock is free, or has just been released", nil) }
-        let contender = "\(QueueText.who(target)), token \(target.fencingToken),"
+        let contender = "\(QueueText.describe(target)), token \(target.fencingToken),"
         guard wait > .zero else { return ("\(path): \(contender) was asked to release the lock", nil) }
-        return await client.isGone(target, within: wait)
+        return await client.waitUntilDeleted(target, within: wait)
             ? ("\(path): \(contender) has left the queue as requested", nil)
             : ("\(path): \(contender) is still in the queue \(wait.brief) after the request", .notObtained)
     }

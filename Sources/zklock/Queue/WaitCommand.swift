@@ -53,7 +53,7 @@ struct WaitCommand: AsyncParsableCommand {
         }
         if isFree { return }
         let reason = holder.map(QueueText.held) ?? "the servers did not respond in time"
-        Zklock.complain("\(path): \(reason)")
+        Zklock.printMessage("\(path): \(reason)")
         throw ExitCode(ExitStatus.notObtained.rawValue)
     }
 
@@ -74,7 +74,7 @@ struct WaitCommand: AsyncParsableCommand {
         // Cancels the wait if an enclosing run blocks it. The task's result is whether it did so.
         let monitor = Task { [path, shared] () -> Bool in
             guard deadline == nil else { return false }
-            let isBlocked = await NestedLock.waitsForItself(at: path, client) { queue in
+            let isBlocked = await NestedLock.detectSelfDeadlock(at: path, client) { queue in
                 queue.permits != nil ? .permits(1) : shared ? .read : .exclusive
             }
             if isBlocked { waiting.cancel() }

@@ -44,8 +44,8 @@ struct WatchCommand: AsyncParsableCommand {
         }
         // This session owns no znodes that other clients wait for, so Ctrl-C can safely kill the process at any time.
         try await ZooKeeperClient.with(try connection.configuration()) { client in
-            var view = WatchView(path: path, form: json ? .json : Terminal.canRedraw ? .picture : .lines)
-            let sources = follow(client, continuation, ticks: view.form == .picture)
+            var view = WatchView(path: path, format: json ? .json : Terminal.canRedraw ? .screen : .lines)
+            let sources = follow(client, continuation, ticks: view.format == .screen)
             defer { for source in sources { source.cancel() } }
             for await event in events {
                 guard try await Self.handle(event, &view, client) else { return }
@@ -82,13 +82,13 @@ struct WatchCommand: AsyncParsableCommand {
             // No event arrives if the queue did not change during the outage, so read it explicitly.
             guard let queue = try? await client.queue(of: view.path) else { return true }
             needsOutput = view.update(queue)
-        case .state(.suspended), .state(.expired): needsOutput = view.lose(at: now)
+        case .state(.suspended), .state(.expired): needsOutput = view.markDisconnected(at: now)
         case .state: needsOutput = false
         case .failed(let error): throw error
-        case .tick: needsOutput = view.form == .picture
+        case .tick: needsOutput = view.format == .screen
         case .outputClosed: return false
         }
         guard needsOutput, let text = view.text(now: now, size: Terminal.size) else { return true }
-        return Zklock.show(text)
+        return Zklock.writeOutput(text)
     }
 }

@@ -4,17 +4,17 @@ import ZooKeeperLocks
 
 /// Tracks the state of `zklock watch` and renders its output.
 struct WatchView {
-    enum Form { case picture, lines, json }
+    enum Format { case screen, lines, json }
 
     let path: NodePath
-    let form: Form
+    let format: Format
     private var queue: QueueSnapshot?
     /// When the connection was lost, in milliseconds since 1970, or `nil` while connected.
     private var disconnectedAt: Int64?
 
-    init(path: NodePath, form: Form) {
+    init(path: NodePath, format: Format) {
         self.path = path
-        self.form = form
+        self.format = format
     }
 
     /// Whether the connection is lost, so that the queue may have changed.
@@ -32,7 +32,7 @@ struct WatchView {
     /// Records that the connection was lost.
     ///
     /// - Returns: `false` if the loss had already been recorded.
-    mutating func lose(at now: Int64) -> Bool {
+    mutating func markDisconnected(at now: Int64) -> Bool {
         guard disconnectedAt == nil else { return false }
         disconnectedAt = now
         return true
@@ -42,13 +42,13 @@ struct WatchView {
     /// - Returns: `nil` if there is nothing to show yet.
     func text(now: Int64, size: Terminal.Size) -> String? {
         guard let queue else { return nil }
-        switch form {
+        switch format {
         case .json:
             var line = QueueText.line(watching: queue)
             line.add("connected", !isStale)
             return line.text + "\n"
-        case .lines: return line(queue).plain + "\n"
-        case .picture: return renderScreen(queue, now: now, size)
+        case .lines: return line(queue).sanitized + "\n"
+        case .screen: return renderScreen(queue, now: now, size)
         }
     }
 
@@ -66,7 +66,7 @@ struct WatchView {
         let rows = QueueText.table(queue, now: disconnectedAt ?? now).split(separator: "\n").prefix(
             max(1, size.rows - 3))
         return "\u{1b}[H"
-            + (["\(path)\(note ?? "")".plain, ""] + rows.map(String.init))
+            + (["\(path)\(note ?? "")".sanitized, ""] + rows.map(String.init))
             .map { $0.prefix(columns: size.columns) + "\u{1b}[K\n" }.joined() + "\u{1b}[J"
     }
 }

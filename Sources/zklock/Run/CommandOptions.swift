@@ -22,7 +22,7 @@ struct CommandOptions: ParsableArguments {
         help: .init(
             "The signal to send to the command when the lock is lost or revoked.",
             valueName: "name"))
-    var signal = StopSignal.usual
+    var signal = StopSignal.defaultSignal
 
     @Flag(help: "Hold the lock until the command and all processes that it started have exited.")
     var waitForAll = false
@@ -73,7 +73,7 @@ struct CommandOptions: ParsableArguments {
         if let killAfter {
             // Without --session-timeout, the timeout is raised to fit --kill-after, up to the 10-minute maximum.
             let timeout = connection.sessionTimeout ?? .seconds(600)
-            let longest = RunPlan.killShare(of: timeout)
+            let longest = RunPlan.maximumKillAfter(of: timeout)
             guard killAfter <= longest else {
                 throw ValidationError(
                     "--kill-after must be at most \(longest.brief) (a fifth of a \(timeout.brief) session timeout), "
@@ -81,23 +81,25 @@ struct CommandOptions: ParsableArguments {
                 )
             }
         }
-        if isPrivate, !connection.namesCredential {
+        if isPrivate, !connection.hasCredentialSource {
             throw ValidationError("--private needs a user and password: set ZKLOCK_AUTH or --auth-file")
         }
     }
 
     func plan(_ connection: ConnectionOptions) throws -> RunPlan {
         let killAfter = killAfter ?? Self.defaultKillAfter
-        let sessionTimeout = max(ConnectionOptions.usualSessionTimeout, killAfter * 6)
-        let reporter = RunVoice(quiet ? .silent : verbose ? .verbose : .normal)
+        let sessionTimeout = max(ConnectionOptions.defaultSessionTimeout, killAfter * 6)
+        let reporter = StatusReporter(quiet ? .silent : verbose ? .verbose : .normal)
         var configuration = try connection.configuration(
             sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose)
         // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.
         let timeout = configuration.sessionTimeout
-        configuration.leastForHolder = min(killAfter, RunPlan.killShare(of: timeout)) + RunPlan.margin(of: timeout) * 2
+        configuration.minimumLeaseForHolder =
+            min(killAfter, RunPlan.maximumKillAfter(of: timeout)) + RunPlan.margin(of: timeout) * 2
         // The client's threads keep the lock alive, so they must never block on writing a log message.
         let handler = configuration.logger.handler
-        configuration.logger = Logger(label: "zklock") { _ in PatientLogHandler(base: handler, writer: reporter.writer)
+        configuration.logger = Logger(label: "zklock") { _ in
+            NonBlockingLogHandler(base: handler, writer: reporter.writer)
         }
         return RunPlan(
             path: path,
@@ -105,31 +107,31 @@ struct CommandOptions: ParsableArguments {
             label: label ?? command.first.map { String($0.split(separator: "/").last ?? "") },
             acl: isPrivate ? [.creator] : [.open],
             killAfter: killAfter,
-            isKillAfterChosen: self.killAfter != nil,
+            isKillAfterExplicit: self.killAfter != nil,
             ignoresRevocation: ignoreRevocation,
             stopSignal: signal,
             waitsForAll: waitForAll,
-            voice: reporter,
+            reporter: reporter,
             program: command.first ?? "",
             configuration: configuration)
     }
 
     /// Executes `plan`, then exits with the command's status or with one of zklock's own.
-    func carryOut(_ plan: RunPlan) throws -> Never {
+    func execute(_ plan: RunPlan) throws -> Never {
         var plan = plan
         // The run enforces `connectLimit` itself. The client's timeout is set later than that, because the client waits
         // for its threads before it reports a timeout.
         plan.configuration.connectTimeout = min(plan.connectLimit + .seconds(10), .seconds(86_400))
         let command = RawArguments.command
         // Fail before waiting for the lock if the command cannot be run anyway.
-        if let name = command.first, let fault = ProgramFault.find(in: name) {
-            if !quiet { Zklock.complain(plan.refusal(fault)) }
+        if let name = command.first, let fault = LaunchFailure.find(in: name) {
+            if !quiet { Zklock.printMessage(plan.launchErrorMessage(fault)) }
             Glibc.exit(ExitStatus(startError: fault.code).rawValue)
         }
         let run = try LockedRun(plan, command)
-        Zklock.inTasks { [run] in
+        Zklock.runAsync { [run] in
             var run = run
-            await run.execute().carryOut()
+            await run.execute().terminate()
         }
     }
 }

@@ -51,6 +51,6 @@ struct ElectCommand: ParsableCommand {
     func run() throws {
         var plan = try options.plan(connection)
         plan.isElection = true
-        try options.carryOut(plan)
+        try options.execute(plan)
     }
 }

@@ -10,28 +10,28 @@ extension LockedRun {
     /// Longer than the three seconds for which the guardian retries processes that it cannot kill.
     private static let guardianKillDelay = Duration.seconds(5)
 
-    mutating func begin(_ lease: Lease) async -> RunEnding? {
+    mutating func startCommand(_ lease: Lease) async -> RunOutcome? {
         self.lease = lease
-        grant = .now
-        onlooker?.cancel()
-        onlooker = nil
-        voice.clear()
+        grantTime = .now
+        queueObserver?.cancel()
+        queueObserver = nil
+        reporter.clear()
         // A termination signal arrived before the grant, so do not start the command.
-        if let interruption { return RunEnding(signal: interruption) }
+        if let interruption { return RunOutcome(signal: interruption) }
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
-        let killAfter = min(plan.killAfter, RunPlan.killShare(of: timeout))
+        let killAfter = min(plan.killAfter, RunPlan.maximumKillAfter(of: timeout))
         let margin = RunPlan.margin(of: timeout)
         if killAfter < plan.killAfter {
             let text = "--kill-after was reduced to \(killAfter.brief): the session timeout is only \(timeout.brief)"
-            if plan.isKillAfterChosen { voice.error(text) } else { voice.detail(text) }
+            if plan.isKillAfterExplicit { reporter.error(text) } else { reporter.detail(text) }
         }
-        voice.detail("obtained \(lease.node) after \((grant - begin).brief), token \(lease.fencingToken)")
-        Task { [feed] in
-            for await event in lease.events { feed.yield(.lease(event, of: lease)) }
+        reporter.detail("obtained \(lease.node) after \((grantTime - waitStart).brief), token \(lease.fencingToken)")
+        Task { [continuation] in
+            for await event in lease.events { continuation.yield(.lease(event, of: lease)) }
         }
-        await voice.flush(within: Self.flushTimeout)
+        await reporter.flush(within: Self.flushTimeout)
         guardian.start(
-            GuardianOrder.Start(
+            GuardianRequest.Start(
                 path: plan.path.string, node: lease.node.string, token: "\(lease.fencingToken)",
                 deadline: BootTime.nanoseconds(lease.validUntil), killAfter: killAfter.nanoseconds,
                 margin: margin.nanoseconds,
@@ -40,20 +40,20 @@ extension LockedRun {
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
                 // Without these options, zklock exits with the command anyway and does not need the reports.
-                reportsTypedSignals: plan.isElection || plan.holdFor != nil),
+                reportsTerminalSignals: plan.isElection || plan.holdFor != nil),
             with: lease, every: timeout / 40)
         return nil
     }
 
     /// - Returns: The outcome, if the event ends the `--hold-for` period after the command has exited.
-    mutating func happened(_ event: LeaseEvent) -> RunEnding? {
+    mutating func handleLeaseEvent(_ event: LeaseEvent) -> RunOutcome? {
         switch event {
-        case .suspended: voice.detail("lost the connection")
-        case .restored: voice.detail("reconnected")
+        case .suspended: reporter.detail("lost the connection")
+        case .restored: reporter.detail("reconnected")
         case .lost(let reason):
-            if let kept {
-                voice.error("\(plan.path): lost the lock (\(reason)) before --hold-for elapsed")
-                return kept
+            if let pendingOutcome {
+                reporter.error("\(plan.path): lost the lock (\(reason)) before --hold-for elapsed")
+                return pendingOutcome
             }
             loss = loss ?? reason
             guardian.send(.stop)
@@ -66,13 +66,13 @@ extension LockedRun {
 
     /// Handles a revocation request by sending the stop signal to the command, without a kill deadline. A command that
     /// handles the signal can exit gracefully, and one that ignores it keeps the lock.
-    private mutating func handleRevocation(_ request: RevocationRequest) -> RunEnding? {
+    private mutating func handleRevocation(_ request: RevocationRequest) -> RunOutcome? {
         guard !plan.ignoresRevocation else {
-            voice.detail("asked to release the lock \(request)")
+            reporter.detail("asked to release the lock \(request)")
             return nil
         }
-        if let kept { return kept }
-        voice.error("\(plan.path): asked to release the lock \(request); stopping the command")
+        if let pendingOutcome { return pendingOutcome }
+        reporter.error("\(plan.path): asked to release the lock \(request); stopping the command")
         if plan.isElection {
             // The command may have just exited by itself, so rejoin the election only if the guardian confirms that it
             // was still running.
@@ -84,48 +84,49 @@ extension LockedRun {
         return nil
     }
 
-    mutating func told(_ report: GuardianReport?) async -> RunEnding? {
+    mutating func handleGuardianReport(_ report: GuardianReport?) async -> RunOutcome? {
         switch report {
-        case .started(let pid): voice.detail("command started as process \(pid)")
-        case .refused:
-            voice.error("\(plan.path): lost the lock (\(lossText)); the command was not started")
-            guard plan.isElection, interruption == nil else { return RunEnding(.lost) }
-            campaignAgain()
+        case .started(let pid): reporter.detail("command started as process \(pid)")
+        case .notStarted:
+            reporter.error("\(plan.path): lost the lock (\(lossText)); the command was not started")
+            guard plan.isElection, interruption == nil else { return RunOutcome(.lost) }
+            rejoinElection()
         case .failed(let code):
-            voice.error(plan.refusal(.explain(code, of: RawArguments.command.first ?? [0])))
-            return RunEnding(startError: code)
+            reporter.error(plan.launchErrorMessage(.explain(code, of: RawArguments.command.first ?? [0])))
+            return RunOutcome(startError: code)
         case .suspended(let signal): await suspend(by: signal)
         case .stopping(let overdue):
             isStopping = true
-            voice.error(
+            reporter.error(
                 overdue
                     ? "\(plan.path): no response from the servers for too long; stopping the command"
                     : "\(plan.path): lost the lock (\(lossText)); stopping the command")
         case .resigning: isStopping = true
-        case .typed(let signal): typed(signal)
-        case .outlived: voice.detail("the command has exited; waiting for the processes that it started")
-        case .killing: voice.detail("killing the remaining processes")
+        case .terminalSignal(let signal): handleTerminalSignal(signal)
+        case .waitingForDescendants:
+            reporter.detail("the command has exited; waiting for the processes that it started")
+        case .killing: reporter.detail("killing the remaining processes")
         case .ended(let status, let stopped, let left, let hadTerminal):
             if left > 0 {
-                voice.error("cannot kill \(left) of the command's processes; they may keep running without the lock")
+                reporter.error("cannot kill \(left) of the command's processes; they may keep running without the lock")
             }
             let status = WaitStatus(status)
-            voice.detail("the command exited with status \(status.exitCode)")
+            reporter.detail("the command exited with status \(status.exitCode)")
             // A SIGINT sent by zklock did not come from the terminal, so it must not interrupt the rest of the job.
             let isOwnSignal = interruption == SIGINT || isStopping && plan.stopSignal.number == SIGINT
-            let ending = RunEnding(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
+            let ending = RunOutcome(status, hadTerminal: hadTerminal && (isInterruptedAtTerminal || !isOwnSignal))
             let isInterrupted =
-                interruption != nil || isInterruptedAtTerminal || ending == .interrupted(tellingJob: true)
+                interruption != nil || isInterruptedAtTerminal || ending == .interrupted(signalsJob: true)
             // After stepping down on request, rejoin the election just as after a loss.
             guard plan.isElection, isStopping, !isInterrupted, left == 0 else {
-                return stopped || isLastResort ? RunEnding(.lost) : keep(ending)
+                return stopped || usedFallbackKill ? RunOutcome(.lost) : holdAfterExit(ending)
             }
-            campaignAgain()
+            rejoinElection()
         case nil:
             // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
             if lease != nil { await killOrphans() }
-            voice.error("the guardian process was killed, so the command was killed too")
-            return RunEnding(loss == nil ? .failed : .lost)
+            reporter.error("the guardian process was killed, so the command was killed too")
+            return RunOutcome(loss == nil ? .failed : .lost)
         }
         return nil
     }
@@ -138,9 +139,9 @@ extension LockedRun {
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let margin = RunPlan.margin(of: timeout)
         let due = ContinuousClock.now + (reason == .leaseExpired ? margin / 2 : plan.killAfter + margin)
-        lastResorts += [
-            TimerThread.shared.schedule(at: due) { [guardian, feed] in
-                feed.yield(.lastResort)
+        fallbackKillTimers += [
+            TimerThread.shared.schedule(at: due) { [guardian, continuation] in
+                continuation.yield(.fallbackKill)
                 ProcessTree.signalDescendants(SIGKILL, sparing: guardian.pid)
                 kill(guardian.pid, SIGCONT)
             },

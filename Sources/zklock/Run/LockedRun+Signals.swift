@@ -19,7 +19,7 @@ extension LockedRun {
         ] + Array(__libc_current_sigrtmin()...__libc_current_sigrtmax())
 
     /// The forwarded signals that do not terminate zklock when no command is running.
-    static let harmless = [SIGUSR1, SIGUSR2, SIGURG, SIGWINCH, SIGTSTP, SIGCONT]
+    static let nonFatalSignals = [SIGUSR1, SIGUSR2, SIGURG, SIGWINCH, SIGTSTP, SIGCONT]
 
     /// The signals that request termination. SIGHUP is excluded because many services use it to reload their
     /// configuration, and SIGQUIT because some use it to print a thread dump.
@@ -27,18 +27,18 @@ extension LockedRun {
 
     func catchSignals() {
         SignalPipe.catchSignals(Self.forwarded)
-        SignalPipe.ignoreTroubleWithMessages()
-        SignalPipe.forward { [feed] in feed.yield(.signal($0)) }
+        SignalPipe.ignoreOutputSignals()
+        SignalPipe.forward { [continuation] in continuation.yield(.signal($0)) }
     }
 
     /// - Returns: The outcome if zklock should exit now, or `nil` if it has to keep running.
-    mutating func signal(_ number: Int32) async -> RunEnding? {
+    mutating func handleSignal(_ number: Int32) async -> RunOutcome? {
         if isSuspended, number == SIGCONT {
             resume()
             return nil
         }
-        if kept != nil, let ending = signalWhileKeeping(number) { return ending }
-        guard lease != nil, kept == nil else { return await signalWithoutCommand(number) }
+        if pendingOutcome != nil, let ending = handleSignalAfterExit(number) { return ending }
+        guard lease != nil, pendingOutcome == nil else { return await signalWithoutCommand(number) }
         // Record the signal even if the lock is still held. The lock may be lost while the command shuts down, and the
         // sender does not want zklock to start another term.
         if requestsTermination(number) { interruption = number }
@@ -47,7 +47,7 @@ extension LockedRun {
     }
 
     /// Handles a signal that the terminal sent to the command instead of zklock.
-    mutating func typed(_ number: Int32) {
+    mutating func handleTerminalSignal(_ number: Int32) {
         if requestsTermination(number) { isInterruptedAtTerminal = true }
     }
 
@@ -58,21 +58,21 @@ extension LockedRun {
     /// Whether the command has to stop, even if the guardian has not reported that yet.
     private var mustStop: Bool { isStopping || loss != nil }
 
-    private mutating func signalWithoutCommand(_ number: Int32) async -> RunEnding? {
+    private mutating func signalWithoutCommand(_ number: Int32) async -> RunOutcome? {
         switch number {
         case SIGTSTP:
-            voice.clear()
-            await voice.flush(within: Self.flushTimeout)
+            reporter.clear()
+            await reporter.flush(within: Self.flushTimeout)
             // Suspend only this process. The terminal has already signalled the rest of the job.
             SignalPipe.restoreDefault(number)
             kill(getpid(), number)
         case SIGCONT: SignalPipe.install(SIGTSTP)
-        case _ where Self.harmless.contains(number): break
+        case _ where Self.nonFatalSignals.contains(number): break
         default:
             interruption = interruption ?? number
-            voice.clear()
+            reporter.clear()
             // Without a client there is nothing to clean up.
-            guard client != nil else { return RunEnding(signal: number) }
+            guard client != nil else { return RunOutcome(signal: number) }
             waiter?.cancel()
         }
         return nil
@@ -82,7 +82,7 @@ extension LockedRun {
     /// the command if the lease is about to expire.
     mutating func suspend(by number: Int32) async {
         isSuspended = true
-        await voice.flush(within: Self.flushTimeout)
+        await reporter.flush(within: Self.flushTimeout)
         if number == SIGSTOP {
             kill(getpid(), number)
         } else {
@@ -93,13 +93,15 @@ extension LockedRun {
         }
         // A shell without job control starts zklock with these signals ignored. zklock is then not suspended, and has
         // to resume the command itself because nothing else would.
-        TimerThread.shared.schedule(at: .now + Self.suspensionDelay) { [feed] in feed.yield(.awake) }
+        TimerThread.shared.schedule(at: .now + Self.suspensionDelay) { [continuation] in
+            continuation.yield(.suspensionDelayElapsed)
+        }
     }
 
     mutating func resume() {
         isSuspended = false
         SignalPipe.install(SIGTSTP)
-        SignalPipe.ignoreTroubleWithMessages()
+        SignalPipe.ignoreOutputSignals()
         guard lease?.isHeld == true else { return guardian.send(.stop) }
         guardian.send(.resume)
     }

@@ -14,39 +14,45 @@ extension LockedRun {
     private static let announcementDelay = Duration.milliseconds(500)
 
     /// Schedules the connection and wait timeouts. `--timeout` covers both connecting and waiting in the queue.
-    func setLimits() {
-        TimerThread.shared.schedule(at: begin + plan.connectLimit) { [feed] in feed.yield(.unreachable) }
-        if let timeout = plan.timeout, timeout > .zero {
-            TimerThread.shared.schedule(at: begin + timeout + Self.timeoutSlack) { [feed] in feed.yield(.overdue) }
+    func scheduleTimeouts() {
+        TimerThread.shared.schedule(at: waitStart + plan.connectLimit) { [continuation] in
+            continuation.yield(.unreachable)
         }
-        tickLater()
+        if let timeout = plan.timeout, timeout > .zero {
+            TimerThread.shared.schedule(at: waitStart + timeout + Self.timeoutSlack) { [continuation] in
+                continuation.yield(.waitTimedOut)
+            }
+        }
+        scheduleTick()
     }
 
     /// Connects and acquires the lock in a separate task, which a signal can cancel.
     mutating func wait() {
-        waiter = Task { [plan, feed, client, lease, begin] in
+        waiter = Task { [plan, continuation, client, lease, waitStart] in
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
                 let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
-                feed.yield(.connected(client))
+                continuation.yield(.connected(client))
                 await plan.warnIfPathIsOpen(client)
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0
                 if tries > 0 { plan.timeout = .zero }
-                let monitor = Self.monitorNesting(plan, client, feed)
+                let monitor = Self.monitorNesting(plan, client, continuation)
                 defer { monitor?.cancel() }
                 for attempt in 1... {
                     do {
-                        let lease = try await plan.acquire(client, since: begin) { feed.yield(.position($0)) }
-                        return _ = feed.yield(.acquired(lease))
+                        let lease = try await plan.acquire(client, since: waitStart) {
+                            continuation.yield(.position($0))
+                        }
+                        return _ = continuation.yield(.acquired(lease))
                     } catch LockError.timedOut where tries > 0 {
-                        guard attempt < tries else { throw NestedLock.refusal(of: plan) }
+                        guard attempt < tries else { throw NestedLock.deadlockError(of: plan) }
                         try await Task.sleep(for: Self.retryDelay)
                     }
                 }
             } catch {
-                feed.yield(.failed(error))
+                continuation.yield(.failed(error))
             }
         }
         lease = nil
@@ -56,47 +62,48 @@ extension LockedRun {
     private static func monitorNesting(
         _ plan: RunPlan, _ client: ZooKeeperClient, _ feed: AsyncStream<Event>.Continuation
     ) -> Task<Void, Never>? {
-        guard case .permits = plan.share, plan.timeout != .zero else { return nil }
+        guard case .permits = plan.mode, plan.timeout != .zero else { return nil }
         let grace = min(NestedLock.grace, plan.timeout.map { $0 / 4 } ?? NestedLock.grace)
         return Task {
-            let isBlocked = await NestedLock.waitsForItself(at: plan.path, client, grace: grace) { _ in .permits(1) }
-            if isBlocked { feed.yield(.waitsForItself) }
+            let isBlocked = await NestedLock.detectSelfDeadlock(at: plan.path, client, grace: grace) { _ in .permits(1)
+            }
+            if isBlocked { feed.yield(.blockedByEnclosingRun) }
         }
     }
 
     /// Fails the run if it has no timeout. With a timeout it keeps waiting, because the enclosing run may exit in time.
-    mutating func waitsForItself() -> RunEnding? {
+    mutating func handleSelfDeadlock() -> RunOutcome? {
         guard lease == nil, interruption == nil else { return nil }
-        isWaitingForItself = true
+        isBlockedByEnclosingRun = true
         guard plan.timeout == nil else { return nil }
         let remedy = "remove the inner zklock, or set --timeout if the enclosing command does not wait for this one"
-        voice.error("\(LockError.wouldDeadlock(plan.path, "\(NestedLock.lackOfPermits): \(remedy)"))")
-        return RunEnding(.failed)
+        reporter.error("\(LockError.wouldDeadlock(plan.path, "\(NestedLock.noPermitMessage): \(remedy)"))")
+        return RunOutcome(.failed)
     }
 
-    mutating func connected(_ client: ZooKeeperClient) {
+    mutating func handleConnected(_ client: ZooKeeperClient) {
         guard self.client == nil else { return }
         self.client = client
         isConnected = true
         guardian.send(.ready)
-        voice.detail("connected to \(client.connectedServer ?? "?"), session timeout \(client.sessionTimeout.brief)")
-        if let warning = plan.warning(granted: client.sessionTimeout) { voice.error(warning) }
+        reporter.detail("connected to \(client.connectedServer ?? "?"), session timeout \(client.sessionTimeout.brief)")
+        if let warning = plan.warning(granted: client.sessionTimeout) { reporter.error(warning) }
     }
 
     /// Starts following the queue to update the status line on a terminal. Without a terminal, reads the queue once for
     /// a log message.
-    mutating func look() {
-        guard plan.voice.level != .silent, onlooker == nil, let client else { return }
-        onlooker = Task { [path = plan.path, feed, isLive = voice.isLive] in
+    mutating func observeQueue() {
+        guard plan.reporter.level != .silent, queueObserver == nil, let client else { return }
+        queueObserver = Task { [path = plan.path, continuation, isLive = reporter.isLive] in
             do {
                 guard isLive else {
                     try await Task.sleep(for: Self.announcementDelay)
-                    feed.yield(.queue(try await client.queue(of: path)))
+                    continuation.yield(.queue(try await client.queue(of: path)))
                     return
                 }
-                let states = Task { for await state in client.states { feed.yield(.state(state)) } }
+                let states = Task { for await state in client.states { continuation.yield(.state(state)) } }
                 defer { states.cancel() }
-                for try await queue in client.queueChanges(of: path) { feed.yield(.queue(queue)) }
+                for try await queue in client.queueChanges(of: path) { continuation.yield(.queue(queue)) }
             } catch {
                 // The status line just stops updating. The acquire call reports the underlying error.
             }
@@ -104,39 +111,39 @@ extension LockedRun {
     }
 
     /// Schedules the once-a-second update of the elapsed time in the status line.
-    func tickLater() {
-        guard voice.isLive, lease == nil else { return }
-        TimerThread.shared.schedule(at: .now + .seconds(1)) { [feed] in feed.yield(.tick) }
+    func scheduleTick() {
+        guard reporter.isLive, lease == nil else { return }
+        TimerThread.shared.schedule(at: .now + .seconds(1)) { [continuation] in continuation.yield(.tick) }
     }
 
     func showWaiting() {
         guard lease == nil else { return }
-        let waited = ContinuousClock.now - begin
+        let waited = ContinuousClock.now - waitStart
         if !isConnected {
-            voice.show(
+            reporter.show(
                 WaitingLine.text(plan.path, withoutConnectionTo: plan.configuration.servers, waited: waited))
         } else if let queue {
-            voice.show(WaitingLine.text(queue, own: own, waited: waited))
+            reporter.show(WaitingLine.text(queue, own: ownNode, waited: waited))
         }
     }
 
     mutating func announce() {
-        guard lease == nil, !voice.mayDraw, !isAnnounced, let queue, queue.ahead(of: own ?? plan.path) != 0,
-            ContinuousClock.now - begin >= Self.announcementDelay
+        guard lease == nil, !reporter.mayDraw, !isAnnounced, let queue, queue.ahead(of: ownNode ?? plan.path) != 0,
+            ContinuousClock.now - waitStart >= Self.announcementDelay
         else { return }
         isAnnounced = true
-        voice.error(WaitingLine.announcement(queue))
+        reporter.error(WaitingLine.announcement(queue))
     }
 
     // MARK: Failure to acquire the lock
 
-    mutating func failure(_ error: any Error) async -> RunEnding {
-        if let interruption { return RunEnding(signal: interruption) }
+    mutating func handleFailure(_ error: any Error) async -> RunOutcome {
+        if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(_, let ahead, let holder) = error else {
-            voice.error("\(error)")
-            return RunEnding(.failed)
+            reporter.error("\(error)")
+            return RunOutcome(.failed)
         }
-        isLate = true
+        hasTimedOut = true
         let known = if let holder { holder } else { await self.holder() }
         return notObtained(ahead: ahead, holder: known)
     }
@@ -144,23 +151,23 @@ extension LockedRun {
     /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
     /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
     /// is possible that no other client is running the job.
-    private func notObtained(ahead: Int?, holder: Holder?) -> RunEnding {
+    private func notObtained(ahead: Int?, holder: Holder?) -> RunOutcome {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A `--try` run reaches this point only after a response from the servers.
         let isConflict = plan.timeout == .zero || hasWaited && client?.state == .connected
         if plan.conflictExitCode == 0, !isConflict {
-            voice.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
-            return RunEnding(.failed)
+            reporter.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
+            return RunOutcome(.failed)
         }
         let error = LockError.timedOut(plan.path, ahead: ahead ?? self.ahead, holder: holder)
-        let text = "\(error)" + (isWaitingForItself ? "; \(NestedLock.lackOfPermits)" : "")
-        if plan.conflictExitCode == 0 { voice.detail(text) } else { voice.error(text) }
+        let text = "\(error)" + (isBlockedByEnclosingRun ? "; \(NestedLock.noPermitMessage)" : "")
+        if plan.conflictExitCode == 0 { reporter.detail(text) } else { reporter.error(text) }
         return .exit(plan.conflictExitCode)
     }
 
     /// Looks up the current holder. A `--try` run has not read the queue yet.
     private func holder() async -> Holder? {
-        guard plan.timeout == .zero, plan.voice.level != .silent, let client else { return nil }
+        guard plan.timeout == .zero, plan.reporter.level != .silent, let client else { return nil }
         let result = Promise<Holder?>()
         TimerThread.shared.schedule(at: .now + .seconds(1)) { result.resolve(nil) }
         Task { [path = plan.path] in
@@ -170,19 +177,19 @@ extension LockedRun {
         return await result.value()
     }
 
-    mutating func unreachable() -> RunEnding? {
+    mutating func handleConnectTimeout() -> RunOutcome? {
         guard client == nil else { return nil }
-        isLate = true
-        voice.error(
+        hasTimedOut = true
+        reporter.error(
             "connect: "
-                + ZooKeeperError.noAnswer(from: plan.configuration.servers, within: plan.connectLimit.brief))
-        return RunEnding(.failed)
+                + ZooKeeperError.noResponse(from: plan.configuration.servers, within: plan.connectLimit.brief))
+        return RunOutcome(.failed)
     }
 
-    mutating func overdue() -> RunEnding? {
+    mutating func handleWaitTimeout() -> RunOutcome? {
         guard lease == nil, client != nil, interruption == nil else { return nil }
-        isLate = true
+        hasTimedOut = true
         let holder = queue?.holder.map { Holder($0) }
-        return notObtained(ahead: own.flatMap { queue?.ahead(of: $0) }, holder: holder)
+        return notObtained(ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
     }
 }

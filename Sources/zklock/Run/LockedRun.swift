@@ -16,41 +16,41 @@ struct LockedRun {
         /// No server responded within the connection time limit.
         case unreachable
         /// The timeout and a short grace period have passed without the acquire call reporting a timeout.
-        case overdue
+        case waitTimedOut
         /// No permit can be granted before an enclosing run ends.
-        case waitsForItself
+        case blockedByEnclosingRun
         case signal(Int32)
         case guardian(GuardianReport?)
         case lease(LeaseEvent, of: Lease)
         case tick
         /// Enough time has passed for zklock's own suspension to have taken effect.
-        case awake
+        case suspensionDelayElapsed
         /// zklock is killing all processes itself, because the guardian did not.
-        case lastResort
+        case fallbackKill
         /// The `--hold-for` period has elapsed.
-        case heldLongEnough
+        case holdForElapsed
     }
 
     let plan: RunPlan
     let events: AsyncStream<Event>
-    let feed: AsyncStream<Event>.Continuation
+    let continuation: AsyncStream<Event>.Continuation
     let guardian: GuardianLink
-    let voice: RunVoice
+    let reporter: StatusReporter
     /// When the wait began.
-    var begin = ContinuousClock.now
+    var waitStart = ContinuousClock.now
     var client: ZooKeeperClient?
     var isConnected = false
     var lease: Lease?
     /// When the lease was obtained.
-    var grant = ContinuousClock.now
+    var grantTime = ContinuousClock.now
     var waiter: Task<Void, Never>?
-    var onlooker: Task<Void, Never>?
+    var queueObserver: Task<Void, Never>?
     var queue: QueueSnapshot?
-    var own: NodePath?
+    var ownNode: NodePath?
     /// The number of contenders ahead, as last reported.
     var ahead: Int?
     /// Whether an enclosing run is blocking the wait. The timeout message mentions this.
-    var isWaitingForItself = false
+    var isBlockedByEnclosingRun = false
     /// Whether the one-time "waiting for" message has been printed.
     var isAnnounced = false
     /// The termination signal that zklock received, whether or not there was a command to forward it to. Once it is
@@ -61,34 +61,34 @@ struct LockedRun {
     var loss: LossReason?
     /// Whether the command is being stopped, because the lock was either lost or revoked.
     var isStopping = false
-    var lastResorts: [TimerThread.ID] = []
-    var isLastResort = false
+    var fallbackKillTimers: [TimerThread.ID] = []
+    var usedFallbackKill = false
     /// Whether the command is suspended, and zklock with it.
     var isSuspended = false
     /// The command's outcome, saved while the lock is still held for `--hold-for`.
-    var kept: RunEnding?
+    var pendingOutcome: RunOutcome?
     /// Whether a timeout has expired, in which case clean-up has to be quick.
-    var isLate = false
+    var hasTimedOut = false
 
     /// Forks the guardian. Call this before any other thread is created.
     ///
     /// - Throws: ``ZklockError`` if the process or file descriptor limit has been reached.
     init(_ plan: RunPlan, _ command: [[CChar]]) throws(ZklockError) {
         self.plan = plan
-        voice = plan.voice
-        (events, feed) = AsyncStream.makeStream()
+        reporter = plan.reporter
+        (events, continuation) = AsyncStream.makeStream()
         guardian = try GuardianLink(
-            command: command, mask: RawArguments.originalMask, isQuiet: plan.voice.level == .silent
-        ) { [feed] report in
-            feed.yield(.guardian(report))
+            command: command, mask: RawArguments.originalMask, isQuiet: plan.reporter.level == .silent
+        ) { [continuation] report in
+            continuation.yield(.guardian(report))
         }
     }
 
-    mutating func execute() async -> RunEnding {
+    mutating func execute() async -> RunOutcome {
         catchSignals()
-        setLimits()
+        scheduleTimeouts()
         wait()
-        var ending = RunEnding(.failed)
+        var ending = RunOutcome(.failed)
         for await event in events {
             if let end = await handle(event) {
                 ending = end
@@ -100,17 +100,17 @@ struct LockedRun {
     }
 
     /// - Returns: The outcome if the run has finished, or `nil` to continue.
-    private mutating func handle(_ event: Event) async -> RunEnding? {
+    private mutating func handle(_ event: Event) async -> RunOutcome? {
         switch event {
-        case .connected(let client): connected(client)
+        case .connected(let client): handleConnected(client)
         case .state(let state):
             isConnected = state == .connected
             showWaiting()
         case .position(let position):
-            (own, ahead) = (position.node, position.ahead)
+            (ownNode, ahead) = (position.node, position.ahead)
             guard lease == nil, position.ahead > 0 else { break }
-            voice.detail("\(position.ahead) ahead of \(position.node)")
-            look()
+            reporter.detail("\(position.ahead) ahead of \(position.node)")
+            observeQueue()
         case .queue(let queue):
             self.queue = queue
             showWaiting()
@@ -118,18 +118,18 @@ struct LockedRun {
         case .tick:
             showWaiting()
             announce()
-            tickLater()
-        case .acquired(let lease): return await begin(lease)
-        case .failed(let error): return await failure(error)
-        case .unreachable: return unreachable()
-        case .overdue: return overdue()
-        case .waitsForItself: return waitsForItself()
-        case .signal(let number): return await signal(number)
-        case .guardian(let report): return kept == nil ? await told(report) : nil
-        case .lease(let event, let lease): if lease === self.lease { return happened(event) }
-        case .awake: if isSuspended { resume() }
-        case .lastResort: if loss != nil { (isLastResort, isStopping) = (true, true) }
-        case .heldLongEnough: return kept
+            scheduleTick()
+        case .acquired(let lease): return await startCommand(lease)
+        case .failed(let error): return await handleFailure(error)
+        case .unreachable: return handleConnectTimeout()
+        case .waitTimedOut: return handleWaitTimeout()
+        case .blockedByEnclosingRun: return handleSelfDeadlock()
+        case .signal(let number): return await handleSignal(number)
+        case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
+        case .lease(let event, let lease): if lease === self.lease { return handleLeaseEvent(event) }
+        case .suspensionDelayElapsed: if isSuspended { resume() }
+        case .fallbackKill: if loss != nil { (usedFallbackKill, isStopping) = (true, true) }
+        case .holdForElapsed: return pendingOutcome
         }
         return nil
     }

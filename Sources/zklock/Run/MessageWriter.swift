@@ -98,7 +98,7 @@ final class MessageWriter: Sendable {
 
 /// Forwards log messages to another handler on the ``MessageWriter`` thread, because the client logs from threads that
 /// must not block.
-struct PatientLogHandler: LogHandler {
+struct NonBlockingLogHandler: LogHandler {
     var base: any LogHandler
     let writer: MessageWriter
 

@@ -51,7 +51,7 @@ struct NestedLock: Hashable, Sendable {
     }
 
     /// Returns whether this zklock runs under a lock on `path`.
-    static func isAround(on path: NodePath, _ client: ZooKeeperClient) async -> Bool {
+    static func isHeldByEnclosingRun(on path: NodePath, _ client: ZooKeeperClient) async -> Bool {
         await queue(at: path, client) != nil
     }
 
@@ -63,15 +63,15 @@ struct NestedLock: Hashable, Sendable {
     static func check(_ plan: RunPlan, _ client: ZooKeeperClient) async throws(LockError) -> Bool {
         // A `--try` run cannot deadlock. It just finds the lock held.
         guard plan.timeout != .zero, let queue = await queue(at: plan.path, client) else { return false }
-        switch plan.share {
-        case .nobody, .permits(1, _): throw refusal(of: plan)
-        case .readers:
-            guard queue.enclosingClaims.allSatisfy({ $0 == .read }) else { throw refusal(of: plan) }
+        switch plan.mode {
+        case .exclusive, .permits(1, _): throw deadlockError(of: plan)
+        case .shared:
+            guard queue.enclosingClaims.allSatisfy({ $0 == .read }) else { throw deadlockError(of: plan) }
             // A writer ahead of us would be waiting for the enclosing reader. Waiting is safe only with a timeout.
             return plan.timeout == nil
         case .permits(_, let previous):
             // The previous permit count stays in effect until `zklock change` updates the path.
-            if previous == 1, queue.snapshot.permits == 1 { throw refusal(of: plan) }
+            if previous == 1, queue.snapshot.permits == 1 { throw deadlockError(of: plan) }
             return false
         }
     }
@@ -85,7 +85,7 @@ struct NestedLock: Hashable, Sendable {
     /// - Parameter claim: Returns the claim that the caller is waiting for.
     /// - Returns: `true` if the wait is blocked and is still blocked after `grace`. `false` if no enclosing run is in
     ///   the queue, the queue cannot be read, or the task is cancelled.
-    static func waitsForItself(
+    static func detectSelfDeadlock(
         at path: NodePath, _ client: ZooKeeperClient, grace: Duration = NestedLock.grace,
         claim: (QueueSnapshot) -> Claim
     ) async -> Bool {
@@ -110,11 +110,11 @@ struct NestedLock: Hashable, Sendable {
     }
 
     /// The message that explains why a nested run cannot get a permit.
-    static let lackOfPermits =
+    static let noPermitMessage =
         "this command is running inside another zklock run (see ZKLOCK_NODES) and would wait for itself, because "
         + "no permit can be granted until that run exits"
 
-    static func refusal(of plan: RunPlan) -> LockError {
+    static func deadlockError(of plan: RunPlan) -> LockError {
         .wouldDeadlock(
             plan.path,
             "this command is already running under the same lock (see ZKLOCK_NODES) and would wait for itself: "

@@ -124,9 +124,9 @@ struct RunCommand: ParsableCommand {
     func run() throws {
         var plan = try options.plan(connection)
         plan.timeout = onlyIfAvailable ? .zero : timeout
-        plan.share = shared ? .readers : permits.map { .permits($0, replacing: replacing) } ?? .nobody
+        plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
         plan.conflictExitCode = conflictExitCode
         plan.holdFor = holdFor
-        try options.carryOut(plan)
+        try options.execute(plan)
     }
 }

@@ -4,11 +4,11 @@ import ZooKeeperLocks
 
 /// The settings of a run.
 struct RunPlan: Sendable {
-    enum Voice: Sendable { case silent, normal, verbose }
+    enum Verbosity: Sendable { case silent, normal, verbose }
 
     /// Which other contenders may hold the lock at the same time as this one.
-    enum Share: Hashable, Sendable {
-        case nobody, readers
+    enum Mode: Hashable, Sendable {
+        case exclusive, shared
         /// One permit of a semaphore with the given permit count.
         case permits(Int, replacing: Int? = nil)
     }
@@ -16,22 +16,22 @@ struct RunPlan: Sendable {
     var path: NodePath
     /// The maximum time to wait, or `nil` for no limit. With zero, the lock is acquired only if it is free.
     var timeout: Duration?
-    var share = Share.nobody
+    var mode = Mode.exclusive
     var naming = ContenderNaming.curator
     var label: String?
     var acl: [ACL]
     var conflictExitCode = ExitStatus.notObtained.rawValue
     var killAfter: Duration
     /// Whether `killAfter` was specified on the command line.
-    var isKillAfterChosen = false
+    var isKillAfterExplicit = false
     var ignoresRevocation = false
     /// The signal that asks the command to exit.
-    var stopSignal = StopSignal.usual
+    var stopSignal = StopSignal.defaultSignal
     /// Whether to hold the lock until all processes started by the command have exited.
     var waitsForAll = false
     /// The minimum time to hold the lock.
     var holdFor: Duration?
-    var voice: RunVoice
+    var reporter: StatusReporter
     /// The name of the program to run, for use in messages.
     var program: String
     var configuration: ZooKeeperClient.Configuration
@@ -46,7 +46,7 @@ struct RunPlan: Sendable {
     }
 
     /// Returns the error message for a command that cannot be run.
-    func refusal(_ fault: ProgramFault) -> String { "cannot run \(program): \(fault.reason)" }
+    func launchErrorMessage(_ fault: LaunchFailure) -> String { "cannot run \(program): \(fault.reason)" }
 
     /// Returns a warning if the servers have raised the session timeout.
     func warning(granted: Duration) -> String? {
@@ -67,7 +67,7 @@ struct RunPlan: Sendable {
         guard acl == [.creator], let found = try? await client.acl(of: path).acl,
             found.contains(where: { $0.scheme == ACL.open.scheme })
         else { return }
-        voice.error(
+        reporter.error(
             "\(path): --private does not protect this lock, because its path already exists with an open ACL: "
                 + "choose another path, or change the ACL")
     }
@@ -84,11 +84,11 @@ struct RunPlan: Sendable {
         options.label = label
         options.acl = acl
         options.naming = naming
-        switch share {
-        case .nobody:
+        switch mode {
+        case .exclusive:
             let lock = try DistributedLock(path, client: client, options: options)
             return try await lock.acquire(timeout: timeout, onPosition: onPosition)
-        case .readers:
+        case .shared:
             let lock = try DistributedReadWriteLock(path, client: client, options: options)
             return try await lock.readLock.acquire(timeout: timeout, onPosition: onPosition)
         case .permits(let permits, let previous):
@@ -101,7 +101,7 @@ struct RunPlan: Sendable {
     /// Returns the maximum time between the stop signal and SIGKILL. On a healthy connection, a lease always has at
     /// least 1/3 of the session timeout left. Whatever the kill delay leaves of that is the longest outage that a
     /// command survives.
-    static func killShare(of sessionTimeout: Duration) -> Duration { sessionTimeout / 5 }
+    static func maximumKillAfter(of sessionTimeout: Duration) -> Duration { sessionTimeout / 5 }
 
     /// Returns how long before the lease expires all processes must have exited.
     static func margin(of sessionTimeout: Duration) -> Duration { sessionTimeout / 20 }

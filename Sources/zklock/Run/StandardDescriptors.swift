@@ -9,7 +9,7 @@ enum StandardDescriptors {
     ///
     /// Writes to a reserved descriptor fail, and child processes still see it as closed. Call this before opening any
     /// file.
-    static func occupyClosed() {
+    static func reserveClosed() {
         for descriptor in all where fcntl(descriptor, F_GETFD) < 0 {
             // `open` returns the lowest free descriptor, which is this one.
             _ = open("/dev/null", O_RDONLY | O_CLOEXEC)
@@ -17,7 +17,7 @@ enum StandardDescriptors {
     }
 
     /// Redirects standard input and output to `/dev/null`.
-    static func leave() {
+    static func detachInputAndOutput() {
         let null = open("/dev/null", O_RDWR | O_CLOEXEC)
         guard null >= 0 else { return }
         dup2(null, STDIN_FILENO)

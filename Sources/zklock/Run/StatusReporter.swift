@@ -4,20 +4,20 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Writes a run's status messages to standard error. Only ``flush(within:)`` waits for output to be written.
-struct RunVoice {
-    let level: RunPlan.Voice
+struct StatusReporter {
+    let level: RunPlan.Verbosity
     /// Whether to show a status line that is redrawn in place, which requires a terminal.
     let isLive: Bool
     let writer = MessageWriter()
 
-    init(_ level: RunPlan.Voice) {
+    init(_ level: RunPlan.Verbosity) {
         self.level = level
         isLive = level != .silent && Terminal.canRedraw(STDERR_FILENO)
     }
 
     func error(_ text: String) {
         guard level != .silent else { return }
-        writer.write("zklock: \(text.plain)\n")
+        writer.write("zklock: \(text.sanitized)\n")
     }
 
     func detail(_ text: @autoclosure () -> String) {
@@ -34,7 +34,7 @@ struct RunVoice {
         guard mayDraw else { return }
         let columns = Terminal.columns(of: STDERR_FILENO)
         // Truncate the line, because a line that wraps cannot be redrawn in place.
-        writer.show(String(line.plain.prefix(columns: columns - 1)))
+        writer.show(String(line.sanitized.prefix(columns: columns - 1)))
     }
 
     func clear() {

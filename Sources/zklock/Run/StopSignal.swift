@@ -3,7 +3,7 @@ import Glibc
 
 /// The signal that asks the command to exit. On the command line it is written as `INT`, `SIGINT` or `2`.
 struct StopSignal: Hashable, Sendable, ExpressibleByArgument {
-    static let usual = StopSignal(number: SIGTERM)
+    static let defaultSignal = StopSignal(number: SIGTERM)
 
     let number: Int32
 

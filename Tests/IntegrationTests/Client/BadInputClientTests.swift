@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// Invalid input is rejected before it reaches the C client, and the client remains usable afterwards.
-@Suite(.light) struct BadInputClientTests {
+@Suite(.lightweight) struct BadInputClientTests {
     /// These connect strings are rejected before any connection is attempted.
     @Test(arguments: [
         ("", "connect string is empty"),

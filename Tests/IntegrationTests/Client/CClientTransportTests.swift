@@ -4,7 +4,7 @@ import Testing
 import ZooKeeperTestKit
 
 /// How the C client misbehaves when it is called at the wrong moment, and how the transport guards against that.
-@Suite(.patient) struct CClientTransportTests {
+@Suite(.startsIdleServers) struct CClientTransportTests {
     private static let isThreaded = (try? CClient.opened().isThreaded) ?? true
 
     /// Regression test for a double free. When the session has expired, `zoo_amulti` in 3.8.0 frees an operation's path
@@ -14,8 +14,8 @@ import ZooKeeperTestKit
             let server = try await SharedServer.server.value
             try await ZooKeeperClient.with(configuration) { client in
                 let session = try #require(client.keeper.currentSession)
-                let transport = try #require(session.carrier.bridge)
-                let rejection = Promise<Refusal?>()
+                let transport = try #require(session.transport.cClient)
+                let rejection = Promise<TransportError?>()
                 _ = session.observe { event in
                     // The C client has reported the expiry, but its handle stays valid until the observers have
                     // returned.
@@ -39,7 +39,7 @@ import ZooKeeperTestKit
         // A handshake response with a ten-second timeout and no session ID.
         let answer = [0, 0, 0, 37, 0, 0, 0, 0, 0, 0, 0x27, 0x10] + [UInt8](repeating: 0, count: 8) + [0, 0, 0, 16]
         let behaviour = FakePeer.Behaviour(
-            testDescription: "resets", answer: answer + [UInt8](repeating: 0, count: 17), closes: true, resets: true)
+            testDescription: "resets", response: answer + [UInt8](repeating: 0, count: 17), closes: true, resets: true)
         let server = try await SharedServer.server.value
         try await FakePeer.with(behaviour) { peer in
             while peer.connections == 0 {
@@ -54,10 +54,10 @@ import ZooKeeperTestKit
     @Test(.enabled(if: !isThreaded, "the multi-threaded build sends on another thread"))
     func failedSendFailsPendingRequestsAndSuspendsSession() async throws {
         // The session timeout is long enough that none of the events below can be caused by a timeout.
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let session = try #require(client.keeper.currentSession)
-                let transport = try #require(session.carrier.bridge)
+                let transport = try #require(session.transport.cClient)
                 let states = client.states
                 // Block the event loop, which would otherwise detect the lost connection first.
                 let (latch, isBusy) = (Latch(), Promise<Void>())
@@ -95,17 +95,17 @@ import ZooKeeperTestKit
     }
 
     /// By itself, the C client would wait 20 s for the first server.
-    @Test(.allowsForLateness(of: .seconds(1))) func unresponsiveServerIsSkipped() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func unresponsiveServerIsSkipped() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in [silent.connectString, server.connectString] }
     }
 
-    @Test(.allowsForLateness(of: .seconds(1))) func unresponsiveServerIsDroppedWhenHostsChange() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func unresponsiveServerIsDroppedWhenHostsChange() async throws {
         let server = try await SharedServer.server.value
         try await connect { silent in
             [silent.connectString]
         } meanwhile: { silent, transport in
-            await silent.isFound.value()
+            await silent.firstConnection.value()
             transport.setHosts([server.connectString])
         }
     }
@@ -113,7 +113,7 @@ import ZooKeeperTestKit
     /// By itself, the C client would first try every slot that the new server occupies in the address list, which is
     /// four of seven. It ignores ports when it compares addresses.
     @Test(
-        .allowsForLateness(of: .seconds(1)),
+        .toleratesSchedulingDelay(upTo: .seconds(1)),
         .enabled(if: !isThreaded, "the multi-threaded build may return to the first slot in one of seven runs"))
     func unresponsiveNewServerIsTriedOnlyOnce() async throws {
         let server = try await SharedServer.server.value
@@ -128,14 +128,14 @@ import ZooKeeperTestKit
     /// responds.
     private func connect(
         silentAt host: String = "127.0.0.1", to hosts: (FakePeer) -> [String],
-        meanwhile change: (FakePeer, Bridge) async throws -> Void = { _, _ in }
+        meanwhile change: (FakePeer, CClientTransport) async throws -> Void = { _, _ in }
     ) async throws {
         try await FakePeer.with(.silent, host: host) { silent in
             let logger = ZooKeeperClient.Configuration.quiet("").logger
             let isConnected = Promise<Void>()
             let start = ContinuousClock.now
-            let transport = try Bridge(Bridge.Endpoint(hosts: hosts(silent)), log: LogOutlet(logger))
-            let session = try Session(over: .bridge(transport), timeout: .seconds(30), logger: logger) { _, event in
+            let transport = try CClientTransport(CClientTransport.Endpoint(hosts: hosts(silent)), log: LogSink(logger))
+            let session = try Session(over: .cClient(transport), timeout: .seconds(30), logger: logger) { _, event in
                 if case .connected = event { isConnected.resolve(()) }
             }
             try await change(silent, transport)

@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-@Suite(.light) struct ClientACLTests {
+@Suite(.lightweight) struct ClientACLTests {
     @Test func aclCanBeReadAndReplaced() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/a")

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// In every client state, `close()` returns within its time limit and resumes each waiting call exactly once.
-@Suite(.patient, .serialized) struct ClientCloseTests {
+@Suite(.startsIdleServers, .serialized) struct ClientCloseTests {
     static let limit = Duration.seconds(6)
 
     @Test func closeFailsPendingRequestsAndWatchesOnPausedServer() async throws {

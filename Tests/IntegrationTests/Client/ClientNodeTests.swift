@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-@Suite(.light) struct ClientNodeTests {
+@Suite(.lightweight) struct ClientNodeTests {
     @Test func createReturnsPathAndStat() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/a")

@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct ClientSessionTests {
+@Suite(.startsServers) struct ClientSessionTests {
     @Test func pathsAreRelativeToChroot() async throws {
         try await SharedServer.withRoot { configuration in
             _ = try await ZooKeeperClient.with(configuration) { client in try await client.create(NodePath("/inside")) }
@@ -147,7 +147,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(500))) func requestToPausedServerTimesOut() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500))) func requestToPausedServerTimesOut() async throws {
         try await TestServer.with { server in
             var configuration = ZooKeeperClient.Configuration.quiet(server.connectString).with(
                 sessionTimeout: .seconds(10))
@@ -184,7 +184,7 @@ import ZooKeeperTestKit
 
     @Test func requestsWaitForReconnect() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let states = client.states
                 try await server.kill()
                 _ = await first(of: states) { $0 == .suspended }
@@ -203,7 +203,7 @@ import ZooKeeperTestKit
 
     @Test func serverRestartSuspendsAndRestoresSession() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let seen = Recorder<SessionState>()
                 let states = client.states
                 let collector = Task {

@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-@Suite(.light) struct ClientWatchTests {
+@Suite(.lightweight) struct ClientWatchTests {
     @Test func watchFiresOnce() async throws {
         try await SharedServer.withClient { client in
             let path = try NodePath("/w")

@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct CredentialOrderTests {
+@Suite(.startsServers) struct CredentialOrderTests {
     /// The C client queues a credential packet ahead of all unsent data, which could place it in the middle of a
     /// partially sent write.
     @Test func credentialDoesNotCorruptPartiallySentWrite() async throws {

@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 /// Error codes that require a specially configured server or a server failure. `ClientNodeTests` covers the common
 /// codes.
-@Suite(.weighty, .serialized) struct ErrorCodeTests {
+@Suite(.startsServers, .serialized) struct ErrorCodeTests {
     @Test func disabledTTLAndExceededQuotaAreReported() async throws {
         var configuration = TestServer.Configuration()
         configuration.extendedTypes = false
@@ -37,9 +37,9 @@ import ZooKeeperTestKit
     }
 
     @Test func lostConnectionFailsWritesAndRetriesReads() async throws {
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
-                let bridge = try #require(client.keeper.currentSession?.carrier.bridge)
+                let bridge = try #require(client.keeper.currentSession?.transport.cClient)
                 try server.pause()
                 async let write = error { try await client.create(NodePath("/n")) }
                 async let read = error { try await client.get(.root) }
@@ -48,7 +48,8 @@ import ZooKeeperTestKit
                     transaction.check(.root)
                     return try await client.commit(transaction)
                 }
-                while bridge.handle.withLock({ _ in bridge.inbox.content.pointee.unanswered }) < 3, !Task.isCancelled {
+                while bridge.handle.withLock({ _ in bridge.inbox.content.pointee.pendingCount }) < 3, !Task.isCancelled
+                {
                     await Task.yield()
                 }
                 try await server.kill()

@@ -11,7 +11,7 @@ final class FakePeer: Sendable {
         /// Sent as soon as a client connects.
         var greeting: [UInt8] = []
         /// Sent in response to the first bytes received.
-        var answer: [UInt8] = []
+        var response: [UInt8] = []
         /// Whether to close the connection after sending the greeting and the response.
         var closes = false
         /// Whether to close the connection with a TCP reset.
@@ -26,7 +26,7 @@ final class FakePeer: Sendable {
     private let wakeUp: (read: Int32, write: Int32)
     private let accepted = Recorder<ContinuousClock.Instant>()
     /// Resolved when the first client connects.
-    let isFound = Promise<Void>()
+    let firstConnection = Promise<Void>()
     private let hasStopped = Promise<Void>()
 
     /// The number of connections accepted so far.
@@ -99,13 +99,13 @@ final class FakePeer: Sendable {
             }
             if entries[1].revents != 0, case let connection = accept(listener, nil, nil), connection >= 0 {
                 accepted.append(.now)
-                isFound.resolve(())
+                firstConnection.resolve(())
                 if behaviour.resets {
                     var now = linger(l_onoff: 1, l_linger: 0)
                     setsockopt(connection, SOL_SOCKET, SO_LINGER, &now, socklen_t(MemoryLayout<linger>.size))
                 }
                 send(behaviour.greeting, connection)
-                if behaviour.closes && behaviour.answer.isEmpty {
+                if behaviour.closes && behaviour.response.isEmpty {
                     close(connection)
                 } else {
                     connections[connection] = true
@@ -120,8 +120,8 @@ final class FakePeer: Sendable {
     private func respond(_ connection: Int32, isFirst: Bool) -> Bool {
         var buffer = [UInt8](repeating: 0, count: 65_536)
         guard recv(connection, &buffer, buffer.count, Int32(MSG_DONTWAIT)) > 0 else { return false }
-        guard isFirst, !behaviour.answer.isEmpty else { return true }
-        send(behaviour.answer, connection)
+        guard isFirst, !behaviour.response.isEmpty else { return true }
+        send(behaviour.response, connection)
         return !behaviour.closes
     }
 
@@ -136,14 +136,14 @@ extension FakePeer.Behaviour {
     static let closesImmediately = Self(testDescription: "closes immediately", closes: true)
     static let http = Self(
         testDescription: "HTTP",
-        answer: Array("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 0\r\n\r\n".utf8),
+        response: Array("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 0\r\n\r\n".utf8),
         closes: true)
     static let ssh = Self(testDescription: "SSH", greeting: Array("SSH-2.0-OpenSSH_9.2p1 Debian-2+deb12u3\r\n".utf8))
-    static let redis = Self(testDescription: "Redis", answer: Array("-ERR unknown command\r\n".utf8), closes: true)
+    static let redis = Self(testDescription: "Redis", response: Array("-ERR unknown command\r\n".utf8), closes: true)
     /// A fatal alert, "unexpected message".
-    static let tls = Self(testDescription: "TLS", answer: [0x15, 3, 3, 0, 2, 2, 10], closes: true)
-    static let zeroes = Self(testDescription: "zeroes", answer: [UInt8](repeating: 0, count: 4096))
-    static let ones = Self(testDescription: "ones", answer: [UInt8](repeating: 0xFF, count: 4096))
+    static let tls = Self(testDescription: "TLS", response: [0x15, 3, 3, 0, 2, 2, 10], closes: true)
+    static let zeroes = Self(testDescription: "zeroes", response: [UInt8](repeating: 0, count: 4096))
+    static let ones = Self(testDescription: "ones", response: [UInt8](repeating: 0xFF, count: 4096))
 
     static func random(seed: UInt64) -> Self {
         var generator = SeededGenerator(seed: seed)
@@ -155,7 +155,7 @@ extension FakePeer.Behaviour {
     /// Accepts the session handshake like a real server, and then sends `rest`.
     static func handshake(_ name: String, timeout: Int32 = 4000, rest: [UInt8] = [], closes: Bool = false) -> Self {
         let body: [UInt8] = bytes(0) + bytes(timeout) + [1, 0, 0, 0, 0, 0, 0, 1] + bytes(16) + bytes(0, count: 17)
-        return Self(testDescription: name, answer: bytes(Int32(body.count)) + body + rest, closes: closes)
+        return Self(testDescription: name, response: bytes(Int32(body.count)) + body + rest, closes: closes)
     }
 
     private static func bytes(_ number: Int32) -> [UInt8] { withUnsafeBytes(of: number.bigEndian) { Array($0) } }

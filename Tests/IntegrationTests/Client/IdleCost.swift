@@ -29,7 +29,7 @@ enum IdleCost {
         var keepers: [SessionKeeper] = []
         for (servers, lines) in zip(servers, recorders) {
             let configuration = configuration(servers, lines)
-            keepers.append(SessionKeeper(configuration, try configuration.checked()))
+            keepers.append(SessionKeeper(configuration, try configuration.validatedConnectString()))
         }
         try await expectQuiet(recorders)
         for keeper in keepers { keeper.close() }

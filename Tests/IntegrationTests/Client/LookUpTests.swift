@@ -5,7 +5,7 @@ import Testing
 @testable import ZooKeeper
 
 /// Slow host name lookups.
-@Suite(.light) struct LookUpTests {
+@Suite(.lightweight) struct LookUpTests {
     /// A fake resolver that returns the address of each known name only once. A lookup of `slow` blocks until the test
     /// releases it.
     private final class Resolver: Sendable {
@@ -14,16 +14,16 @@ import Testing
         let queries = Recorder<String>()
 
         func keeper(of name: String, _ addresses: [String: String]) throws -> SessionKeeper {
-            let lookUp: @Sendable (ConnectString.Server) -> HostResolver.Answer = { [self] server in
+            let lookUp: @Sendable (ConnectString.Server) -> HostResolver.LookupResult = { [self] server in
                 let name = server.host
                 let address = queries.all.contains(name) ? nil : addresses[name]
                 queries.append(name)
                 if name == "slow", slowLookupStarted.resolve(()) { slowLookupGate.wait(atMost: .seconds(600)) }
-                return HostResolver.Answer(addresses: address.map { [$0] } ?? [])
+                return HostResolver.LookupResult(addresses: address.map { [$0] } ?? [])
             }
             var configuration = ZooKeeperClient.Configuration.quiet("\(name):1", sessionTimeout: .seconds(30))
             configuration.connectTimeout = .seconds(60)
-            return SessionKeeper(configuration, try configuration.checked(), lookUp: lookUp)
+            return SessionKeeper(configuration, try configuration.validatedConnectString(), lookUp: lookUp)
         }
     }
 
@@ -70,8 +70,8 @@ import Testing
             let credential = Credential(scheme: "nonsense", data: [1])
             session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
             _ = await first(of: states) { $0 == .authenticationFailed }
-            let closingSession = await keeper.core.withLock(\.farewell)?.value()
-            #expect(closingSession?.carrier.bridge?.endpoint.hosts == session.carrier.bridge?.endpoint.hosts)
+            let closingSession = await keeper.core.withLock(\.pendingTakeover)?.value()
+            #expect(closingSession?.transport.cClient?.endpoint.hosts == session.transport.cClient?.endpoint.hosts)
         }
     }
 }

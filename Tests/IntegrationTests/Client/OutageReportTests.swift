@@ -5,16 +5,16 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// Log messages and errors while the client is disconnected.
-@Suite(.patient) struct OutageReportTests {
+@Suite(.startsIdleServers) struct OutageReportTests {
     @Test func routineReconnectLogsNoWarning() async throws {
         try await SharedServer.withRoot { configuration in
             let lines = Recorder<String>()
             try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
-                let bridge = try #require(client.keeper.currentSession?.carrier.bridge)
+                let bridge = try #require(client.keeper.currentSession?.transport.cClient)
                 let states = client.states
-                bridge.sendAway()
+                bridge.suspendConnection()
                 _ = await first(of: states) { $0 == .suspended }
-                bridge.callBack()
+                bridge.resumeConnection()
                 _ = await first(of: states) { $0 == .connected }
             }
             await flushLog()
@@ -24,7 +24,9 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .seconds(1))) func prolongedOutageIsLoggedOnceAndReportedInErrors() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func prolongedOutageIsLoggedOnceAndReportedInErrors()
+        async throws
+    {
         let lines = Recorder<String>()
         var configuration = ZooKeeperClient.Configuration(servers: "127.0.0.1:1").logging(to: lines)
         (configuration.connectTimeout, configuration.requestTimeout) = (.seconds(3), .seconds(3))
@@ -46,7 +48,7 @@ import ZooKeeperTestKit
             try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
                 let session = try #require(client.keeper.currentSession)
                 let details = RequestTable.Details(.sync(.root), deadline: .now, isSent: true)
-                for _ in 0..<5 { session.rejected(Refusal(status: -127), details, nil) }
+                for _ in 0..<5 { session.completeFailedRequest(TransportError(status: -127), details, nil) }
                 #expect(client.explaining("no response").contains("overloaded"))
             }
             await flushLog()

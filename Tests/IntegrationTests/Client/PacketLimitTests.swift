@@ -5,10 +5,10 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Workloads near the 1 MiB packet limit. Each test starts its own server, because the load would disturb other tests.
-@Suite(.weighty, .serialized) struct PacketLimitTests {
+@Suite(.startsServers, .serialized) struct PacketLimitTests {
     /// The server's 1 MiB limit applies only to requests. The C client accepts larger responses.
     @Test func lockHandlesChildListLargerThanPacketLimit() async throws {
-        try await TestServer.withPatience { _, configuration in
+        try await TestServer.withLongSessions { _, configuration in
             let client = try await ZooKeeperClient.connect(configuration)
             let lock = try client.lock("/lock")
             try await client.create(lock.path)
@@ -41,7 +41,7 @@ import ZooKeeperTestKit
 
     @Test(.enabled(if: !Sanitizer.isOn, "5,000 requests exceed the request timeout under a sanitizer"))
     func fiveThousandWatchesSurviveRestart() async throws {
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let count = 5000
                 try await client.createAll(count) { "/w\($0)" }
@@ -62,7 +62,7 @@ import ZooKeeperTestKit
     }
 
     @Test func excessWatchIsRejectedAndOthersSurviveRestart() async throws {
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let name = String(repeating: "x", count: 4000)
                 var watches: [Watch] = []
@@ -96,7 +96,7 @@ import ZooKeeperTestKit
     }
 
     @Test func unusedWatchesAreRemovedToMakeRoom() async throws {
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 func path(_ number: Int) throws -> NodePath {
                     try NodePath("/\(number)-\(String(repeating: "x", count: 4000))")

@@ -27,7 +27,7 @@ import Testing
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [0])
-                alone.keeper.currentSession?.carrier.bridge?.addHosts(["127.0.0.2:1"])
+                alone.keeper.currentSession?.transport.cClient?.addHosts(["127.0.0.2:1"])
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000, 50_000])
@@ -87,7 +87,7 @@ import Testing
             if try CClient.opened().isThreaded {
                 await expect(.tooManySessions) {
                     try Session(
-                        over: .bridge(client.keeper.bridge(["127.0.0.1:1"])), timeout: .seconds(10),
+                        over: .cClient(client.keeper.makeCClientTransport(["127.0.0.1:1"])), timeout: .seconds(10),
                         logger: configuration.logger
                     ) { _, _ in }
                 }

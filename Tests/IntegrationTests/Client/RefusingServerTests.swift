@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 /// A server that is behind a client's last seen zxid rejects that client's session indefinitely, while it serves other
 /// sessions normally.
-@Suite(.patient) struct RefusingServerTests {
+@Suite(.startsIdleServers) struct RefusingServerTests {
     private static let configuration = {
         var configuration = TestServer.Configuration()
         configuration.tickTime = .milliseconds(200)
@@ -72,7 +72,7 @@ import ZooKeeperTestKit
             )
             let held = try await holder.lock("/jobs").acquire()
             let waiting = Task { try await waiter.lock("/jobs").acquire() }
-            try await untilChildren(of: held.path, holder, count: 2)
+            try await waitForChildren(of: held.path, holder, count: 2)
             try await server.kill()
             try removeData(of: server)
             try await server.restart()

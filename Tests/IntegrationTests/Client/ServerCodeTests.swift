@@ -5,7 +5,7 @@ import Testing
 @testable import ZooKeeper
 
 /// The message for each status of `zookeeper.h`, and for those that only the server defines (-12, -122 and -125).
-@Suite(.light) struct ServerCodeTests {
+@Suite(.lightweight) struct ServerCodeTests {
     /// The statuses that make a recipe fail, each with a substring of its expected message.
     private static let fatal: [(Int32, String)] = [
         (-3, "resynchronize"), (-5, "could not decode"), (-6, "extendedTypesEnabled"), (-8, "invalid argument"),
@@ -24,23 +24,24 @@ import Testing
     ]
 
     @Test(arguments: fatal + others) func messageIncludesPathAndCause(status: Int32, words: String) throws {
-        let error = RequestFailure(Refusal(status: status).code).error(operation: "set", path: try NodePath("/n"))
+        let error = RequestFailure(TransportError(status: status).code).error(
+            operation: "set", path: try NodePath("/n"))
         #expect("\(error)".hasPrefix("set /n: ") && error.detail.contains(words), "\(error)")
     }
 
     @Test(arguments: fatal) func everyRecipeReportsARejectedWrite(status: Int32, words: String) async throws {
         let client = try await ZooKeeperClient.connect(.quiet("peer:2181")) { RejectingTransport(status: status) }
-        await expectEveryRecipe(of: client, toFailWith: Refusal(status: status).code, saying: words)
+        await expectEveryRecipe(of: client, toFailWith: TransportError(status: status).code, saying: words)
         await client.close()
     }
 
     @Test func codesStayEqualToTheirReleasedForms() {
-        #expect(Refusal(status: -120).code == .server(-120))
-        #expect(Set([Refusal(status: -124).code, .authenticationFailed]).count == 1)
+        #expect(TransportError(status: -120).code == .server(-120))
+        #expect(Set([TransportError(status: -124).code, .authenticationFailed]).count == 1)
     }
 
     @Test func marshallingErrorWhileSubmittingMeansALostConnection() {
-        #expect(Refusal(submitStatus: -5) == Refusal(code: .connectionLost, mayBeExecuted: false))
+        #expect(TransportError(submitStatus: -5) == TransportError(code: .connectionLost, mayBeExecuted: false))
     }
 }
 
@@ -56,16 +57,16 @@ private final class RejectingTransport: Transport {
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         self.session.withLock { $0 = session }
         TimerThread.shared.schedule(at: .now) {
-            session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+            session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         }
     }
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
-        let result: Result<Reply, Refusal> =
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
+        let result: Result<Reply, TransportError> =
             if case .exists(.root, _) = request {
                 .success(.stat(Stat()))
             } else {
-                .failure(Refusal(status: request.isWrite ? status : -101))
+                .failure(TransportError(status: request.isWrite ? status : -101))
             }
         let session = session.withLock(\.self)
         TimerThread.shared.schedule(at: .now) { session?.complete(id, result) }

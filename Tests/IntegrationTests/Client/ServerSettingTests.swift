@@ -5,7 +5,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// Server settings that prevent this client from working. Each error must mention the setting responsible.
-@Suite(.weighty) struct ServerSettingTests {
+@Suite(.startsServers) struct ServerSettingTests {
     private static let credential = Credential.digest(user: "shop", password: "secret")
 
     @Test func requiredAuthenticationIsReportedEverywhere() async throws {

@@ -7,10 +7,12 @@ import ZooKeeperTestKit
 /// Side effects of a client on the rest of its process.
 @Suite(.runsInOwnProcess) struct SharedProcessTests {
     /// On each session event, the C client compares every watch ID with every other one.
-    @Test(.allowsForLateness(of: .milliseconds(300)), .enabled(if: !Sanitizer.isOn, "a sanitizer slows the reads"))
+    @Test(
+        .toleratesSchedulingDelay(upTo: .milliseconds(300)),
+        .enabled(if: !Sanitizer.isOn, "a sanitizer slows the reads"))
     func clientWithManyWatchesDoesNotDelayOtherClients() async {
         await #expect(processExitsWith: .success) {
-            try await TestServer.withPatience { server, configuration in
+            try await TestServer.withLongSessions { server, configuration in
                 try await TestServer.with { idleServer in
                     let many = try await ZooKeeperClient.connect(configuration)
                     let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))

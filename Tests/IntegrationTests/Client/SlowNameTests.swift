@@ -5,7 +5,7 @@ import Testing
 @testable import ZooKeeper
 
 /// Connecting when the DNS server does not respond for some members of the ensemble.
-@Suite(.light) struct SlowNameTests {
+@Suite(.lightweight) struct SlowNameTests {
     /// A fake DNS server. A lookup of a name without a record blocks until the test adds one or ends.
     private final class NameServer: Sendable {
         let queries = Recorder<String>()
@@ -25,13 +25,13 @@ import Testing
             set("", to: nil)
         }
 
-        func resolve(_ server: ConnectString.Server) -> HostResolver.Answer {
+        func resolve(_ server: ConnectString.Server) -> HostResolver.LookupResult {
             let latch = Latch()
             state.withLock { $0.waiting.append(latch) }
             queries.append(server.host)
             while true {
                 if let addresses = state.withLock({ $0.isStopped ? [] : $0.records[server.host] }) {
-                    return HostResolver.Answer(addresses: addresses, failure: addresses.isEmpty ? "unknown" : nil)
+                    return HostResolver.LookupResult(addresses: addresses, failure: addresses.isEmpty ? "unknown" : nil)
                 }
                 latch.wait()
             }
@@ -57,7 +57,7 @@ import Testing
         }
         var configuration = ZooKeeperClient.Configuration.quiet("a:1,b:1,c:1", sessionTimeout: sessionTimeout)
         configuration.connectTimeout = connectTimeout
-        let keeper = SessionKeeper(configuration, try configuration.checked(), lookUp: names.resolve)
+        let keeper = SessionKeeper(configuration, try configuration.validatedConnectString(), lookUp: names.resolve)
         await #expect(throws: Never.self) { try await body(keeper, names, address) }
         // The lookups are still blocked, and must not delay this.
         keeper.close()
@@ -77,15 +77,15 @@ import Testing
         try await withKeeper(sessionTimeout: .seconds(30), records: ["b": [Self.working]]) { keeper, names, _ in
             try await keeper.firstConnection()
             let session = try #require(keeper.currentSession)
-            let bridge = try #require(session.carrier.bridge)
+            let bridge = try #require(session.transport.cClient)
             names.set("a", to: ["127.0.0.2:1"])
             try await until { bridge.hosts.contains("127.0.0.2:1") }
-            #expect(bridge.handle.withLock { $0.spareHosts } == ["127.0.0.2:1"])
-            #expect(session.epoch == 1 && session.link == .connected)
+            #expect(bridge.handle.withLock { $0.deferredHosts } == ["127.0.0.2:1"])
+            #expect(session.epoch == 1 && session.connectionStatus == .connected)
             let states = keeper.broadcast.states()
-            bridge.sendAway()
+            bridge.suspendConnection()
             _ = await first(of: states) { $0 == .suspended }
-            bridge.callBack()
+            bridge.resumeConnection()
             #expect(bridge.handle.withLock { $0.hosts.addresses }.contains("127.0.0.2:1"))
         }
     }
@@ -124,7 +124,7 @@ import Testing
             keeper, names, _ in
             try await keeper.firstConnection()
             names.set("c", to: ["127.0.0.2:1"])
-            try await until { keeper.currentSession?.carrier.bridge?.hosts.contains("127.0.0.2:1") == true }
+            try await until { keeper.currentSession?.transport.cClient?.hosts.contains("127.0.0.2:1") == true }
         }
     }
 
@@ -140,10 +140,10 @@ import Testing
     @Test func probeSessionConnectsWhileOtherNamesArePending() async throws {
         try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working]]) { keeper, _, _ in
             try await keeper.firstConnection()
-            let bridge = try #require(keeper.currentSession?.carrier.bridge)
+            let bridge = try #require(keeper.currentSession?.transport.cClient)
             let states = keeper.broadcast.states()
             // A session that cannot reach any server is ended only after a probe session has connected.
-            bridge.sendAway()
+            bridge.suspendConnection()
             _ = await first(of: states) { $0 == .expired }
             _ = await first(of: states) { $0 == .connected }
         }
@@ -155,13 +155,13 @@ import Testing
             names.set("a", to: nil)
             names.set("d", to: ["127.0.0.2:1"])
             try await keeper.update(ConnectString("a:1,d:1,e:1"))
-            let bridge = try #require(keeper.currentSession?.carrier.bridge)
+            let bridge = try #require(keeper.currentSession?.transport.cClient)
             #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
             // The client no longer uses `b`.
             names.set("b", to: ["127.0.0.4:1"])
             try await until { keeper.lookups.lastAddresses(of: [.init(host: "b", port: 1)]) == ["127.0.0.4:1"] }
             names.set("e", to: ["127.0.0.3:1"])
-            try await until { keeper.currentSession?.carrier.bridge?.hosts.contains("127.0.0.3:1") == true }
+            try await until { keeper.currentSession?.transport.cClient?.hosts.contains("127.0.0.3:1") == true }
             #expect(!bridge.hosts.contains("127.0.0.4:1"))
         }
     }

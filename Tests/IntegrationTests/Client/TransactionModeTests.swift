@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-@Suite(.light) struct TransactionModeTests {
+@Suite(.lightweight) struct TransactionModeTests {
     /// When the server creates a container, its response includes a `Stat` after the path, which the C client misreads
     /// as the next result.
     @Test

@@ -9,7 +9,7 @@ import ZooKeeper
 /// seconds.
 @Suite(
     .runsInOwnProcess, .enabled(if: !Sanitizer.isOn, "a sanitizer would distort the timing"),
-    .allowsForLateness(of: .milliseconds(300)), .serialized) struct WrongPeerTests
+    .toleratesSchedulingDelay(upTo: .milliseconds(300)), .serialized) struct WrongPeerTests
 {
     /// The C client mistakes the first bytes from these peers for a successful handshake.
     @Test func otherProtocolFailsWithNotZooKeeper() async {

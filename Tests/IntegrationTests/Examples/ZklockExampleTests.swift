@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Runs the nightly job commands from the files in `examples/zklock`.
-@Suite(.patient) struct ZklockExampleTests {
+@Suite(.startsIdleServers) struct ZklockExampleTests {
     private static let directory =
         #filePath.split(separator: "/").dropLast(4).reduce("") { "\($0)/\($1)" } + "/examples/zklock"
 

@@ -3,7 +3,7 @@ import Testing
 import ZooKeeper
 import ZooKeeperLocks
 
-@Suite(.light) struct BadInputLockTests {
+@Suite(.lightweight) struct BadInputLockTests {
     @Test(arguments: ["", "a", "/a/", "//", "/a//b", "/./a", "/a/../b", "/a\u{0}b", "/\u{7f}", "/🔒", "/zookeeper/x"])
     func invalidPathIsRejected(text: String) async throws {
         try await SharedServer.withClient { client in

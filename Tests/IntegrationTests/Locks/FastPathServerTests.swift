@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 /// Tests the uncontended fast path, in which a session that has been a lock's only user acquires it without listing the
 /// queue. The tests use real servers and introduce other clients at the worst possible moments.
-@Suite(.light) struct FastPathServerTests {
+@Suite(.lightweight) struct FastPathServerTests {
     /// Acquires and releases `lock` often enough to enable the fast path, then acquires it once more.
     private func acquireOnFastPath(_ lock: DistributedLock) async throws -> Lease {
         for _ in 0..<20 { await (try lock.acquire()).release() }
@@ -52,7 +52,7 @@ import ZooKeeperTestKit
             await (try await acquireOnFastPath(mine)).release()
             let held = try await theirs.acquire()
             let attempt = Task { try await mine.acquire() }
-            try await untilChildren(of: mine.path, other, count: 2)
+            try await waitForChildren(of: mine.path, other, count: 2)
             #expect(try await mine.withLockIfAvailable { _ in } == nil)
             await held.release()
             let next = try await attempt.value
@@ -75,7 +75,7 @@ import ZooKeeperTestKit
             #expect(try await sequence(held, other, mine.path) == number + more - 1)
             #expect(try await mine.withLockIfAvailable { _ in } == nil)
             await held.release()
-            try await untilChildren(of: mine.path, other, count: 0)
+            try await waitForChildren(of: mine.path, other, count: 0)
             #expect(try await mine.withLockIfAvailable { $0.fencingToken > held.fencingToken } == true)
         }
     }
@@ -131,7 +131,7 @@ import ZooKeeperTestKit
                 try await group.waitForAll()
             }
             #expect(inside.all.count == 445)
-            try await untilChildren(of: mine.path, one, count: 0)
+            try await waitForChildren(of: mine.path, one, count: 0)
         }
     }
 
@@ -145,14 +145,14 @@ import ZooKeeperTestKit
                 attempt.cancel()
                 if let lease = try? await attempt.value { await lease.release() }
             }
-            try await untilChildren(of: lock.path, other, count: 0)
+            try await waitForChildren(of: lock.path, other, count: 0)
             #expect(try await lock.withLockIfAvailable { _ in true } == true)
         }
     }
 
     @Test func fastPathWorksAfterServerRestart() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let lock = try client.lock("/lock")
                 let before = try await acquireOnFastPath(lock)
                 await before.release()
@@ -160,7 +160,7 @@ import ZooKeeperTestKit
                 let after = try await acquireOnFastPath(lock)
                 #expect(after.fencingToken > before.fencingToken)
                 await after.release()
-                try await untilChildren(of: lock.path, client, count: 0)
+                try await waitForChildren(of: lock.path, client, count: 0)
             }
         }
     }
@@ -228,7 +228,7 @@ import ZooKeeperTestKit
                 #expect(try await lock.withLockIfAvailable { _ in } == nil)
                 await next.release()
             }
-            try await untilChildren(of: lock.path, other, count: 0)
+            try await waitForChildren(of: lock.path, other, count: 0)
         }
     }
 

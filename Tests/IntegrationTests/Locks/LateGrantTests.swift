@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 /// Tests waiters that are granted the lock when the lease from their initial create has almost expired. This can happen
 /// because no heartbeats are sent for a waiter until it is next in line.
-@Suite(.patient, .allowsForLateness(of: .milliseconds(50))) struct LateGrantTests {
+@Suite(.startsIdleServers, .toleratesSchedulingDelay(upTo: .milliseconds(50))) struct LateGrantTests {
     private static let timeout = Duration.seconds(4)
 
     /// A waiter that waits for `waited` in total and is next in line for the final `armed` of that time.
@@ -51,7 +51,7 @@ import ZooKeeperTestKit
     ) async throws -> Bool {
         let first = try await others.lock(path).acquire()
         let second = Task { try await others.lock(path).acquire() }
-        try await untilChildren(of: try others.lock(path), count: 2)
+        try await waitForChildren(of: try others.lock(path), count: 2)
         let entered = ContinuousClock.now
         let third = Task { try await waiter.lock(path).acquire() }
         try await Task.sleep(until: entered + example.waited - example.armed, clock: .continuous)

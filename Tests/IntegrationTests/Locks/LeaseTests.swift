@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests how long a lease stays valid against real servers. Tests that measure timing print their results.
-@Suite(.patient, .allowsForLateness(of: .milliseconds(50))) struct LeaseTests {
+@Suite(.startsIdleServers, .toleratesSchedulingDelay(upTo: .milliseconds(50))) struct LeaseTests {
     /// Long enough to tolerate a server that is starved of CPU time, which a test cannot distinguish from a slow one.
     private static let timeout = Duration.seconds(4)
 
@@ -87,9 +87,9 @@ import ZooKeeperTestKit
             let lease = try await holder.lock("/held").acquire()
             let elsewhere = try await next.lock("/waited").acquire()
             let second = Task { try await next.lock("/waited").acquire() }
-            try await untilChildren(of: try next.lock("/waited"), count: 2)
+            try await waitForChildren(of: try next.lock("/waited"), count: 2)
             let third = Task { try await waiter.lock("/waited").acquire() }
-            try await untilChildren(of: try next.lock("/waited"), count: 3)
+            try await waitForChildren(of: try next.lock("/waited"), count: 3)
             let span = Self.timeout * 5
             func writes() async throws -> Int { try await zxid(of: server) }
             var before = try await writes()
@@ -264,7 +264,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: timeout / 20)) func leaseOnUnreadableNodeStaysValid() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: timeout / 20)) func leaseOnUnreadableNodeStaysValid() async throws {
         try await withServer { _, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 try await client.create(NodePath("/lock"))

@@ -8,10 +8,10 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// Tests behaviour under load, faults and races. The suite is serialized because some tests measure the whole process.
-@Suite(.weighty, .serialized) struct LoadTests {
+@Suite(.startsServers, .serialized) struct LoadTests {
     /// After the timeout expires, the client looks up the current holder. That lookup must not delay the error for
     /// long.
-    @Test(.allowsForLateness(of: .milliseconds(100)), arguments: [false, true])
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true])
     func timeoutIsHonouredWhenServerIsUnresponsive(forPermits: Bool) async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
@@ -28,7 +28,7 @@ import ZooKeeperTestKit
                     } catch LockError.timedOut {}
                     return ContinuousClock.now - start
                 }
-                try await untilChildren(of: lock, count: 2)
+                try await waitForChildren(of: lock, count: 2)
                 try server.pause()
                 let elapsed = try await waiter.value
                 try server.resume()
@@ -116,7 +116,7 @@ import ZooKeeperTestKit
     /// Cancels many acquisitions at random times while the server is restarted, killed and paused.
     @Test func randomCancellationsDuringServerFaultsLeaveNoNodes() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let lock = try client.lock("/lock")
                 var outcomes: [String: Int] = [:]
                 let faultInjector = Task {
@@ -182,11 +182,11 @@ import ZooKeeperTestKit
     }
 
     /// Covers the race in which a new contender checks the connection state while the client is reconnecting.
-    @Test(.allowsForLateness(of: .milliseconds(50))) func acquireDuringReconnectDoesNotHang()
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func acquireDuringReconnectDoesNotHang()
         async throws
     {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let stuck = Recorder<String>()
                 let end = ContinuousClock.now + .seconds(8)
                 let faultInjector = Task {

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests that ACLs are enforced and that each error names the missing permission and its path.
-@Suite(.weighty) struct LockACLTests {
+@Suite(.startsServers) struct LockACLTests {
     private struct Parties {
         var ann: ZooKeeperClient
         var friend: ZooKeeperClient
@@ -73,7 +73,7 @@ import ZooKeeperTestKit
             #expect(lease.isHeld)
             try await lease.proveHeld()
             await lease.release()
-            try await expectNobodyLeft(at: lock.path, parties.ann)
+            try await expectNoChildren(at: lock.path, parties.ann)
         }
     }
 
@@ -83,7 +83,7 @@ import ZooKeeperTestKit
             let lock = try parties.friend.lock("/private", options: Self.ours)
             #expect(try await parties.friend.queue(of: lock.path).holder?.owner?.label == "a secret")
             let next = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             var events = lease.events.makeAsyncIterator()
             try await lock.revoke(reason: "please")
             guard case .revocationRequested? = await events.next() else {

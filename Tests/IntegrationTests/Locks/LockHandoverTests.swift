@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Tests handovers that do not wait for the server: within one session, and after a background release.
-@Suite(.weighty) struct LockHandoverTests {
+@Suite(.startsServers) struct LockHandoverTests {
     /// Waits until both contender znodes are watched. From then on, deleting the holder's znode is enough to grant the
     /// lock to the waiter.
     private func waitForWatches(_ client: ZooKeeperClient, on server: TestServer) async throws {
@@ -34,7 +34,7 @@ import ZooKeeperTestKit
                 await released
                 await second.release()
                 // The server executes this check after the deletes.
-                try await expectNobodyLeft(at: lock.path, client)
+                try await expectNoChildren(at: lock.path, client)
             }
         }
     }

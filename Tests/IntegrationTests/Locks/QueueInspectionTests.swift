@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Tests the APIs that inspect a lock's queue without joining it.
-@Suite(.weighty) struct QueueInspectionTests {
+@Suite(.startsServers) struct QueueInspectionTests {
     @Test func snapshotListsEntriesInOrderWithOwners() async throws {
         try await SharedServer.withClient { client in
             var options = DistributedLock.Options()
@@ -43,9 +43,9 @@ import ZooKeeperLocks
             var seen = try await queue()
             #expect(seen.holdingSince == seen.holder?.entered)
             let second = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             let third = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 3)
+            try await waitForChildren(of: lock, count: 3)
             seen = try await queue()
             #expect(seen.holdingSince == seen.holder?.entered)
             // A holder that never waited does not record its release on the parent znode.

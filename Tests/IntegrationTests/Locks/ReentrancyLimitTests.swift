@@ -6,7 +6,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests when a nested call must not join an outer lease, and how nested calls that did join it end.
-@Suite(.weighty) struct ReentrancyLimitTests {
+@Suite(.startsServers) struct ReentrancyLimitTests {
     @Test func anEndedLeaseIsNeverJoined() async throws {
         try await Reentrant.withLock { lock in
             let (mayProceed, proceed) = AsyncStream.makeStream(of: Void.self)
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
                     for await _ in hasEntered { break }
                     started.yield()
                     // Wait for the `other` task, started below, to join the queue.
-                    try await untilChildren(of: lock, count: 2)
+                    try await waitForChildren(of: lock, count: 2)
                     // This task waits for the sibling that joined the lease, but only until the outer body ends.
                     return Task {
                         try await lock.withLock { lease in
@@ -59,7 +59,7 @@ import ZooKeeperTestKit
             for await _ in hasStarted { break }
             let other = Task { _ = try await lock.withLock { _ in order.append("other") } }
             // When the outer body ends, the waiting sibling moves to the back of the queue.
-            try await untilChildren(of: lock, count: 3)
+            try await waitForChildren(of: lock, count: 3)
             proceed.yield()
             #expect(try await (try outer.value).value)
             try await other.value
@@ -116,7 +116,7 @@ import ZooKeeperTestKit
 
     @Test func aLeaseOfAnEndedSessionIsNeverJoined() async throws {
         try await TestServer.with { server in
-            let client = try await ZooKeeperClient.connect(.brief(server.connectString))
+            let client = try await ZooKeeperClient.connect(.toleratingRestarts(server.connectString))
             let lock = try client.lock("/lock", options: Reentrant.options)
             let body = Task {
                 try await lock.withLock { outer in

@@ -6,7 +6,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests nested calls, and tasks started by a body, that request a lock their call chain already holds.
-@Suite(.weighty) struct ReentrancyTests {
+@Suite(.startsServers) struct ReentrancyTests {
     @Test func nestedScopeJoinsOuterLease() async throws {
         try await Reentrant.withLock { lock in
             let result = try await lock.withLock { outer in
@@ -160,7 +160,7 @@ import ZooKeeperTestKit
             }
             for await _ in isEnding { break }
             let waiter = Task { try await lock.withLock { $0.fencingToken } }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             #expect(states.all.isEmpty)
             proceed.yield()
             try await outer.value
@@ -244,7 +244,7 @@ import ZooKeeperTestKit
                 try await group.waitForAll()
             }
             while joins.all.count < 180 { try await Task.sleep(for: .milliseconds(5)) }
-            for lock in locks { try await untilChildren(of: lock, count: 0) }
+            for lock in locks { try await waitForChildren(of: lock, count: 0) }
             print("\(joins.all.count { $0 }) of 180 tasks joined the outer lease")
             #expect(outside.peak == 1)
             #expect(inside.peak == 1)

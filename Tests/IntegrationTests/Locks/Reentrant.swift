@@ -15,7 +15,7 @@ enum Reentrant {
     static func withLock(_ body: (DistributedLock) async throws -> Void) async throws {
         try await SharedServer.withClient { client in
             try await body(try client.lock("/lock", options: options))
-            try await expectNobodyLeft(at: NodePath("/lock"), client)
+            try await expectNoChildren(at: NodePath("/lock"), client)
         }
     }
 }

@@ -4,11 +4,11 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct RestartOrderTests {
+@Suite(.startsServers) struct RestartOrderTests {
     /// Adjacent waiters use different sessions, so every handover goes through the server.
     @Test func waitersOfSeveralClientsKeepTheirOrderAcrossARestart() async throws {
         let count = 30
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             var clients: [ZooKeeperClient] = []
             for _ in 0..<4 { clients.append(try await ZooKeeperClient.connect(configuration)) }
             let head = try await clients[0].lock("/lock").acquire()
@@ -21,7 +21,7 @@ import ZooKeeperTestKit
                             if served.append(number) == count / 2 { try await server.restart() }
                         }
                     }
-                    try await untilChildren(of: lock, count: number + 1)
+                    try await waitForChildren(of: lock, count: number + 1)
                 }
                 try await server.restart()
                 await head.release()

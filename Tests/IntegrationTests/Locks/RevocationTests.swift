@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct RevocationTests {
+@Suite(.startsServers) struct RevocationTests {
     @Test func revocationNotifiesHolderAndWaiterAcquiresAfterRelease() async throws {
         try await SharedServer.withRoot { configuration in
             let (mine, theirs) = (
@@ -15,7 +15,7 @@ import ZooKeeperTestKit
             let lease = try await mine.lock("/lock", options: options).acquire()
             let lock = try theirs.lock("/lock")
             let next = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             var events = lease.events.makeAsyncIterator()
             #expect(lease.revocation == nil)
 
@@ -50,7 +50,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             let waiter = try #require(try await client.queue(of: lock.path).waiting.first)
             let target = try await lock.revoke(token: waiter.fencingToken, reason: "not you")
             #expect(target?.node == waiter.node)

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// Tests a very large number of waiters in one process. Set `WAITERS` to change the number.
 @Suite(
-    .alone, .enabled(if: !Sanitizer.isOn, "a sanitizer distorts the memory measurements")) struct ScaleTests
+    .exclusive, .enabled(if: !Sanitizer.isOn, "a sanitizer distorts the memory measurements")) struct ScaleTests
 {
     private static let waiters = ProcessInfo.processInfo.environment["WAITERS"].flatMap(Int.init) ?? 10_000
 
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
     private func serveAll() async throws {
         let count = Self.waiters
         // Use long sessions, because heartbeats queue behind the requests of 10,000 joining waiters.
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             let client = try await ZooKeeperClient.connect(configuration.with(sessionTimeout: .seconds(30)))
             let (states, follower) = follow(client)
             let (session, lock) = (client.sessionID, try client.lock("/lock"))
@@ -53,9 +53,9 @@ import ZooKeeperTestKit
                 }
                 // Run this in the group too, so that an error in any waiter cancels it.
                 group.addTask {
-                    try await untilChildren(of: lock.path, client) { $0 > count / 4 }
+                    try await waitForChildren(of: lock.path, client) { $0 > count / 4 }
                     try await restart()
-                    try await untilChildren(of: lock, count: count + 1)
+                    try await waitForChildren(of: lock, count: count + 1)
                     print(
                         "\(count) waiters: all in the queue after \((ContinuousClock.now - start).milliseconds) ms, "
                             + "\((residentKilobytes("VmRSS") - memory) * 1024 / count) bytes each")
@@ -70,7 +70,7 @@ import ZooKeeperTestKit
                     + "peak memory \(residentKilobytes("VmHWM") / 1024) MiB")
             #expect(tokens.all.count == count)
             #expect(tokens.all == tokens.all.sorted())
-            try await expectNobodyLeft(at: lock.path, client, within: .seconds(60))
+            try await expectNoChildren(at: lock.path, client, within: .seconds(60))
             #expect(client.sessionID == session)
             // Expect one connection per restart plus the initial one. A client that cannot restore its watches would
             // reconnect repeatedly.

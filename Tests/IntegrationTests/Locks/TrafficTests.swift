@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 /// Measures the server load that locks cause, using the server's own counters. Unlike timings, these are the same on
 /// fast and busy machines.
 @Suite(
-    .weighty, .enabled(if: !Sanitizer.isOn, "a sanitizer slows the run until heartbeats dominate the traffic"))
+    .startsServers, .enabled(if: !Sanitizer.isOn, "a sanitizer slows the run until heartbeats dominate the traffic"))
 struct TrafficTests {
     /// A server's counters since it started.
     private struct Counters {
@@ -79,7 +79,7 @@ struct TrafficTests {
                 let lock = try clients[number % clients.count].lock("/lock")
                 group.addTask { await (try lock.acquire()).release() }
             }
-            try await untilChildren(of: try clients[0].lock("/lock"), count: depth + 1)
+            try await waitForChildren(of: try clients[0].lock("/lock"), count: depth + 1)
             await head.release()
             try await group.waitForAll()
         }
@@ -99,7 +99,7 @@ struct TrafficTests {
         #expect(traffic.deletions <= 3 * traffic.grants)
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(50))) func contendedLockTrafficIsBounded() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func contendedLockTrafficIsBounded() async throws {
         let traffic = try await measure { clients in
             try await withThrowingTaskGroup { group in
                 for client in clients {

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 
 /// Tests per-process fairness, where tasks take turns on one znode, against a real server with other processes in the
 /// queue.
-@Suite(.weighty, .serialized) struct TurnTests {
+@Suite(.startsServers, .serialized) struct TurnTests {
     private static func options(_ maxConsecutive: Int, linger: Duration = .zero) -> DistributedLock.Options {
         var options = DistributedLock.Options()
         options.fairness = .perProcess(maxConsecutive: maxConsecutive, linger: linger)
@@ -83,7 +83,7 @@ import ZooKeeperTestKit
     // MARK: Rates
 
     /// Measures both modes in short bursts and compares the best of each, because the machine's load varies.
-    @Test(.allowsForLateness(of: .milliseconds(200)))
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)))
     func perProcessFairnessIsManyTimesFasterThanStrict() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.quiet(server.connectString)) { client in
@@ -97,7 +97,7 @@ import ZooKeeperTestKit
                     "64 tasks: \(Int(strict))/s strict, \(Int(turns))/s per-process (\(Int(turns / strict)) times as fast)"
                 )
                 if !Sanitizer.isOn { #expect(turns >= strict * (Self.isRelease ? 50 : 5)) }
-                try await untilChildren(of: NodePath("/turns"), client, count: 0)
+                try await waitForChildren(of: NodePath("/turns"), client, count: 0)
             }
         }
     }
@@ -166,11 +166,11 @@ import ZooKeeperTestKit
                 async let second = Self.work(
                     servers, file, tasks: 64, rounds: rounds, maxConsecutive: theirs)
                 // Wait until both processes are queued. With strict fairness, each task has its own znode.
-                try await untilChildren(of: gate.path, client, count: theirs == 0 ? 66 : 3)
+                try await waitForChildren(of: gate.path, client, count: theirs == 0 ? 66 : 3)
                 await gate.release()
                 #expect(try await first == .exited(0))
                 #expect(try await second == .exited(0))
-                try await expectNobodyLeft(at: gate.path, client)
+                try await expectNoChildren(at: gate.path, client)
             }
             let turns = try Self.turns(in: file)
             #expect(turns.count == 2 * 64 * rounds)
@@ -221,7 +221,7 @@ import ZooKeeperTestKit
                     }
                 }
                 try await ZooKeeperClient.with(.quiet(server.connectString)) { other in
-                    try await untilChildren(of: lock, count: 1)
+                    try await waitForChildren(of: lock, count: 1)
                     for _ in 0..<5 {
                         let entered = Promise<String>()
                         async let newcomer = other.lock("/lock").acquire { entered.resolve(String($0.node.name)) }
@@ -240,7 +240,7 @@ import ZooKeeperTestKit
                 }
                 stopFlag.add()
                 for task in tasks { try await task.value }
-                try await untilChildren(of: lock, count: 0)
+                try await waitForChildren(of: lock, count: 0)
             }
         }
     }

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 
 /// Tests that the body of `withLock` runs in its caller's isolation. Like most users' code, this target sets only the
 /// language mode and enables no additional features.
-@Suite(.light) struct WithLockIsolationTests {
+@Suite(.lightweight) struct WithLockIsolationTests {
     /// Not `Sendable`.
     final class Ledger { var entries = 0 }
 
@@ -105,7 +105,7 @@ import ZooKeeperLocks
             for await _ in started { break }
             caller.cancel()
             await #expect(throws: CancellationError.self) { try await caller.value }
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 
@@ -123,7 +123,7 @@ import ZooKeeperLocks
             for await _ in started { break }
             caller.cancel()
             #expect(try await caller.value)
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 

@@ -7,7 +7,7 @@ import ZooKeeperLocks
 struct BatchClaimServerTests {
     private static func items(_ count: Int) -> [String] { (0..<count).map { "row-\($0)" } }
 
-    @Test(.light) func fencingTokenIsCzxidOfClaimNode() async throws {
+    @Test(.lightweight) func fencingTokenIsCzxidOfClaimNode() async throws {
         try await SharedServer.withClient { client in
             let jobs = try client.batchClaim("/jobs/rows")
             let batch = try await jobs.claim(Self.items(20), upTo: 20)
@@ -31,7 +31,7 @@ struct BatchClaimServerTests {
         }
     }
 
-    @Test(.weighty) func thousandsOfItemsAreClaimedAndReleasedInBulk() async throws {
+    @Test(.startsServers) func thousandsOfItemsAreClaimedAndReleasedInBulk() async throws {
         try await SharedServer.withClient { client in
             let jobs = try client.batchClaim("/jobs")
             let items = Self.items(5000)
@@ -47,13 +47,13 @@ struct BatchClaimServerTests {
                 await second.release()
             }
             // Deleting this many znodes can take longer than `release()` waits.
-            try await untilChildren(of: NodePath("/jobs/claims"), client, count: 0)
-            try await untilChildren(of: NodePath("/jobs/attempts"), client, count: 0)
+            try await waitForChildren(of: NodePath("/jobs/claims"), client, count: 0)
+            try await waitForChildren(of: NodePath("/jobs/attempts"), client, count: 0)
         }
     }
 
     /// Six clients repeatedly claim batches from the same list until no items remain.
-    @Test(.weighty) func competingClientsProcessEachItemOnce() async throws {
+    @Test(.startsServers) func competingClientsProcessEachItemOnce() async throws {
         try await SharedServer.withRoot { configuration in
             let owners = Recorder<String>()
             try await withThrowingTaskGroup { group in

@@ -12,7 +12,7 @@ import ZooKeeperTestKit
 ///
 /// Each leader appends its token to a shared file every few milliseconds. The line order gives the order of events
 /// without relying on any clock, so two simultaneous leaders would show up as alternating tokens.
-@Suite(.weighty) struct ElectionKillTests {
+@Suite(.startsServers) struct ElectionKillTests {
     private static let kills = getenv("ELECTION_KILLS").flatMap { Int(String(cString: $0)) } ?? 4
     private static let sessionTimeout = Duration.seconds(6)
     private static let tick = Duration.milliseconds(500)

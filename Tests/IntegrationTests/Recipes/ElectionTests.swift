@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct ElectionTests {
+@Suite(.startsServers) struct ElectionTests {
     private func candidate(_ name: String, _ client: ZooKeeperClient) throws -> LeaderElection {
         var options = LeaderElection.Options()
         options.label = name
@@ -31,7 +31,7 @@ import ZooKeeperTestKit
             #expect(try await ben.leader() == reported)
 
             let second = Task { try await ben.campaign() }
-            try await untilChildren(of: try mine.lock("/election"), count: 2)
+            try await waitForChildren(of: try mine.lock("/election"), count: 2)
             // A revocation request changes the leader's znode, but must not be reported as a new leader.
             try await mine.lock("/election").revoke()
             await first.resign()
@@ -113,7 +113,7 @@ import ZooKeeperTestKit
             #expect(tokens.count == 3)
             #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 })
             #expect(wasCancelled.all == [true, true, true])
-            try await expectNobodyLeft(at: ann.path, client)
+            try await expectNoChildren(at: ann.path, client)
         }
     }
 
@@ -129,7 +129,7 @@ import ZooKeeperTestKit
                     try await election.run { _ in
                         order.append(name)
                         // Stay leader until the other candidate is queued.
-                        try await untilChildren(of: try client.lock("/election"), count: 2)
+                        try await waitForChildren(of: try client.lock("/election"), count: 2)
                     }
                 }
             }
@@ -148,7 +148,7 @@ import ZooKeeperTestKit
         try await SharedServer.withClient { client in
             let ann = try candidate("ann", client)
             await #expect(throws: Oops.self) { try await ann.run { _ in throw Oops() } }
-            try await expectNobodyLeft(at: ann.path, client)
+            try await expectNoChildren(at: ann.path, client)
             // A `CancellationError` counts as an ordinary error if the task was not cancelled.
             await #expect(throws: CancellationError.self) { try await ann.run { _ in throw CancellationError() } }
             await client.close()
@@ -164,7 +164,7 @@ import ZooKeeperTestKit
             let service = Task {
                 try await ben.run { _ in Issue.record("the waiting candidate should not have become leader") }
             }
-            try await untilChildren(of: try client.lock("/election"), count: 2)
+            try await waitForChildren(of: try client.lock("/election"), count: 2)
             service.cancel()
             try await service.value
             #expect(try await client.children(ann.path).count == 1)

@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests many concurrent contenders. Set `CROWD_SECONDS` to run for longer than the default of a few seconds.
-@Suite(.weighty, .serialized) struct HighContentionTests {
+@Suite(.startsServers, .serialized) struct HighContentionTests {
     private static func seconds(_ defaultValue: Int) -> Int {
         getenv("CROWD_SECONDS").flatMap { Int(String(cString: $0)) } ?? defaultValue
     }
@@ -158,7 +158,7 @@ import ZooKeeperTestKit
                     let lease = try await acquire(client)
                     // A permit holder defers the watch on its own znode. Wait for it, since its event is subtracted
                     // below.
-                    try await Task.sleep(for: kind == .mutex ? .milliseconds(5) : Session.whileToPutOff * 2)
+                    try await Task.sleep(for: kind == .mutex ? .milliseconds(5) : Session.maximumDeferral * 2)
                     await lease.release()
                     released.append(true)
                 }

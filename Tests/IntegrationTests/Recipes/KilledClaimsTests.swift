@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 
 /// Distributes batches to worker processes, kills some of them with `kill -9`, and stops one for longer than its
 /// session timeout. Set `CLAIM_ITEMS`, `CLAIM_BATCH` and `CLAIM_WORKERS` (at least 6) to vary the run.
-@Suite(.alone, .serialized) struct KilledClaimsTests {
+@Suite(.exclusive, .serialized) struct KilledClaimsTests {
     private static let items = number("CLAIM_ITEMS") ?? 2000
     private static let batch = number("CLAIM_BATCH") ?? 50
     private static let workers = max(6, number("CLAIM_WORKERS") ?? 6)
@@ -150,8 +150,8 @@ import ZooKeeperTestKit
             #expect(left.count <= 3 * batch)
             print("\(left.count) leftover records of finished items to remove")
             for entry in left { #expect(try await jobs.forget(entry.id)) }
-            try await expectNobodyLeft(at: NodePath("/jobs/rows/attempts"), client)
-            try await expectNobodyLeft(at: NodePath("/jobs/rows/claims"), client)
+            try await expectNoChildren(at: NodePath("/jobs/rows/attempts"), client)
+            try await expectNoChildren(at: NodePath("/jobs/rows/claims"), client)
         }
     }
 }

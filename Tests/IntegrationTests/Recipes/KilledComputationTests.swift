@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 
 /// Tests that a result requested by many processes is computed only once. `ONCE_PROCESSES` sets the number of
 /// processes.
-@Suite(.alone, .serialized) struct KilledComputationTests {
+@Suite(.exclusive, .serialized) struct KilledComputationTests {
     private static let processes = getenv("ONCE_PROCESSES").flatMap { Int(String(cString: $0)) } ?? 20
     private static let timeout = Duration.seconds(6)
 
@@ -99,7 +99,7 @@ import ZooKeeperTestKit
     private static func checkQueueIsEmptyAndResultIsStored(_ servers: String) async throws {
         try await ZooKeeperClient.with(.quiet(servers)) { client in
             let path = try NodePath("/cache/prices/lock")
-            try await expectNobodyLeft(at: path, client, within: .seconds(5))
+            try await expectNoChildren(at: path, client, within: .seconds(5))
             #expect(try await client.runOnce("/cache/prices").current() != nil)
         }
     }

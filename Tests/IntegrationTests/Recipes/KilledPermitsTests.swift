@@ -9,7 +9,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests a semaphore whose contending processes are killed with `kill -9`. Set `CROWD_SECONDS` to run for longer.
-@Suite(.weighty, .serialized) struct KilledPermitsTests {
+@Suite(.startsServers, .serialized) struct KilledPermitsTests {
     private static let permits = 7
     private static let timeout = Duration.seconds(2)
     private static let processes = 20
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
 
     @Test(
         .enabled(if: !Sanitizer.isOn, "a sanitizer makes handovers between twenty processes too slow"),
-        .allowsForLateness(of: .milliseconds(50)))
+        .toleratesSchedulingDelay(upTo: .milliseconds(50)))
     func permitCountSurvivesKilledHolders() async throws {
         let file = "/tmp/permits-\(getpid())-\(Self.now())"
         defer { unlink(file) }

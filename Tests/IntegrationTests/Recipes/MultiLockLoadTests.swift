@@ -11,7 +11,7 @@ import ZooKeeperTestKit
 ///
 /// The environment variables `MULTI_LOCK_PATHS`, `MULTI_LOCK_CLIENTS`, `MULTI_LOCK_ROUNDS` and `MULTI_LOCK_SEED`
 /// override the defaults.
-@Suite(.alone, .serialized) struct MultiLockLoadTests {
+@Suite(.exclusive, .serialized) struct MultiLockLoadTests {
     private static func number(_ name: String, _ defaultValue: Int) -> Int {
         ProcessInfo.processInfo.environment["MULTI_LOCK_\(name)"].flatMap { Int($0) } ?? defaultValue
     }
@@ -54,7 +54,7 @@ import ZooKeeperTestKit
         for path in paths {
             let path = try NodePath(path)
             guard try await client.exists(path) != nil else { continue }
-            try await untilChildren(of: path, client, count: 0)
+            try await waitForChildren(of: path, client, count: 0)
         }
     }
 
@@ -146,7 +146,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(50)))
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
     func waiterAcquiresAllLocksWhenHolderSessionExpires() async throws {
         try await SharedServer.withRoot { configuration in
             let server = try await SharedServer.server.value
@@ -155,7 +155,7 @@ import ZooKeeperTestKit
             let paths = Self.paths(5)
             let first = try await holder.multiLock(paths).acquire()
             let next = Task { try await waiter.multiLock(paths.reversed()).acquire() }
-            for path in paths { try await untilChildren(of: NodePath(path), waiter, count: 2) }
+            for path in paths { try await waitForChildren(of: NodePath(path), waiter, count: 2) }
             try await server.expireSession(of: holder)
             let expired = ContinuousClock.now
             let second = try await next.value
@@ -182,7 +182,7 @@ import ZooKeeperTestKit
             let paths = Self.paths(4)
             let single = try await holder.lock(paths[2]).acquire()
             let next = Task { try await waiter.multiLock(paths).acquire() }
-            for path in paths { try await untilChildren(of: NodePath(path), holder, count: path == paths[2] ? 2 : 1) }
+            for path in paths { try await waitForChildren(of: NodePath(path), holder, count: path == paths[2] ? 2 : 1) }
             let before = try #require(try await holder.queue(of: NodePath(paths[0])).entries.first)
             try await server.expireSession(of: waiter)
             while true {
@@ -257,7 +257,7 @@ import ZooKeeperTestKit
                 for worker in 0..<5 {
                     group.addTask {
                         var random = SeededGenerator(seed: UInt64(worker) + 7)
-                        try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+                        try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                             while rounds.value < 400 {
                                 let locks = try client.multiLock(
                                     Array(paths.shuffled(using: &random).prefix(2 + worker % 3)))
@@ -280,7 +280,9 @@ import ZooKeeperTestKit
                 try await group.waitForAll()
             }
             #expect(ledger.violations == [])
-            try await ZooKeeperClient.with(.brief(server.connectString)) { try await expectEmpty(paths, $0) }
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) {
+                try await expectEmpty(paths, $0)
+            }
         }
     }
 

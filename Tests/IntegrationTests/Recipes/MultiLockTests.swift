@@ -5,14 +5,14 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests multi-locks against real servers.
-@Suite(.weighty) struct MultiLockTests {
+@Suite(.startsServers) struct MultiLockTests {
     private static let names = ["/a", "/b", "/c"]
 
     /// Expects that none of the paths has any children.
     private func expectEmpty(
         _ paths: [NodePath], _ client: ZooKeeperClient, sourceLocation: SourceLocation = #_sourceLocation
     ) async throws {
-        for path in paths { try await expectNobodyLeft(at: path, client, sourceLocation: sourceLocation) }
+        for path in paths { try await expectNoChildren(at: path, client, sourceLocation: sourceLocation) }
     }
 
     @Test func allLocksShareOneTokenAndAreReleasedTogether() async throws {
@@ -51,9 +51,9 @@ import ZooKeeperTestKit
             try await expectEmpty([locks.paths[0], locks.paths[2]], client)
             // Single locks share its queues: one waits behind it on /a while the multi-lock itself waits on /b.
             let waiting = Task { try await locks.acquire() }
-            try await untilChildren(of: locks.paths[0], client, count: 1)
+            try await waitForChildren(of: locks.paths[0], client, count: 1)
             let behind = Task { try await client.lock("/a").acquire() }
-            try await untilChildren(of: locks.paths[0], client, count: 2)
+            try await waitForChildren(of: locks.paths[0], client, count: 2)
             await single.release()
             let lease = try await waiting.value
             #expect(lease.fencingToken > single.fencingToken)
@@ -111,7 +111,7 @@ import ZooKeeperTestKit
             let locks = try client.multiLock(Self.names)
             let holder = try await client.lock("/b").acquire()
             let waiting = Task { try await locks.acquire() }
-            try await untilChildren(of: locks.paths[1], client, count: 2)
+            try await waitForChildren(of: locks.paths[1], client, count: 2)
             let before = try await client.queue(of: locks.paths[index]).entries
             let node = try #require(before.last?.node)
             try await client.delete(node)

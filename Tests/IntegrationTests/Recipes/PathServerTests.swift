@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 /// Tests against real servers how paths are created, including their ACLs, and how their permit and stripe counts
 /// change.
-@Suite(.weighty) struct PathServerTests {
+@Suite(.startsServers) struct PathServerTests {
     @Test(arguments: ["se:cret ü", String(repeating: "long ", count: 30)])
     func theServerComputesTheSameDigest(password: String) async throws {
         try await SharedServer.withRoot { configuration in
@@ -57,15 +57,15 @@ import ZooKeeperTestKit
                 )
                 let held = try await new.acquire(permits: 2)
                 let waiter = Task { try await new.acquire() }
-                try await untilChildren(of: old.path, client, count: 3)
-                let early = try await zklock.runUntilServed([
+                try await waitForChildren(of: old.path, client, count: 3)
+                let early = try await zklock.runRetryingConnection([
                     "change", "--permits", "2", "--timeout", "100ms", "/permits",
                 ])
                 #expect(early.status == 124, "\(early.error)")
                 let change = Task { try await zklock.run(["change", "--permits", "2", "/permits"]) }
-                try await untilChildren(of: old.path, client, count: 4)
+                try await waitForChildren(of: old.path, client, count: 4)
                 let late = Task { try await old.acquire() }
-                try await untilChildren(of: old.path, client, count: 5)
+                try await waitForChildren(of: old.path, client, count: 5)
                 await held.release()
                 await (try await waiter.value).release()
                 let changed = try await change.value

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct ReadWriteLockTests {
+@Suite(.startsServers) struct ReadWriteLockTests {
     /// Waits until the queue has exactly `count` entries.
     private func untilQueued(_ count: Int, at path: NodePath, _ client: ZooKeeperClient) async throws {
         for try await queue in client.queueChanges(of: path) where queue.entries.count == count { return }
@@ -31,7 +31,7 @@ import ZooKeeperTestKit
             #expect(try await lock.readLock.tryAcquire() == nil)
             await held.release()
             await (try await third.value).release()
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 
@@ -106,7 +106,7 @@ import ZooKeeperTestKit
             _ = try await client.commit(writer.guard(Transaction()))
             await writer.release()
             await (try await next.value).release()
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 
@@ -161,7 +161,7 @@ import ZooKeeperTestKit
     /// remain after the release.
     @Test func downgradeSurvivesConnectionLoss() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let lock = try client.readWriteLock("/rw")
                 var kept = 0
                 for round in 0..<6 {
@@ -180,7 +180,7 @@ import ZooKeeperTestKit
                         guard case LockError.lost? = error as? LockError else { throw error }
                     }
                     await writer.release()
-                    try await expectNobodyLeft(at: lock.path, client)
+                    try await expectNoChildren(at: lock.path, client)
                 }
                 #expect(kept > 0)
             }
@@ -230,7 +230,7 @@ import ZooKeeperTestKit
                 try await lock.readLock.withLock { _ in }
                 #expect(await wouldDeadlock { try await lock.writeLock.withLock { _ in } })
             }
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
             try await lock.writeLock.withLock { _ in }
         }
     }

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 
 /// Tests `RunOnce` against a real server.
 struct RunOnceServerTests {
-    @Test(.light) func resultExpiresByServerClock() async throws {
+    @Test(.lightweight) func resultExpiresByServerClock() async throws {
         try await SharedServer.withClient { client in
             // Callers that share a path each apply their own time to live.
             var options = RunOnce.Options()
@@ -28,7 +28,7 @@ struct RunOnceServerTests {
     }
 
     /// Waiters receive the result as soon as it is published, instead of acquiring the lock one after another.
-    @Test(.weighty) func allWaitersReceiveResultConcurrently() async throws {
+    @Test(.startsServers) func allWaitersReceiveResultConcurrently() async throws {
         try await SharedServer.withRoot { configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let once = try client.runOnce("/cache")
@@ -38,7 +38,7 @@ struct RunOnceServerTests {
                     for _ in 0..<200 {
                         group.addTask {
                             let result = try await once.value { _ in
-                                try await untilChildren(of: NodePath("/cache/lock"), client, count: 200)
+                                try await waitForChildren(of: NodePath("/cache/lock"), client, count: 200)
                                 published.append(.now)
                                 return [1]
                             }
@@ -52,7 +52,7 @@ struct RunOnceServerTests {
                 let last = arrivals.all.max() ?? .zero
                 print("200 waiters had the result within \(last) after it was computed")
                 if !Sanitizer.isOn { #expect(last < .seconds(10)) }
-                try await untilChildren(of: NodePath("/cache/lock"), client, count: 0)
+                try await waitForChildren(of: NodePath("/cache/lock"), client, count: 0)
             }
         }
     }

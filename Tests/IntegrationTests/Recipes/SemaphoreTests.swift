@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct SemaphoreTests {
+@Suite(.startsServers) struct SemaphoreTests {
     private func untilQueued(_ count: Int, at path: NodePath, _ client: ZooKeeperClient) async throws {
         for try await queue in client.queueChanges(of: path) where queue.entries.count == count { return }
     }
@@ -25,7 +25,7 @@ import ZooKeeperTestKit
                 #expect(none == nil)
             }
             await first.release()
-            try await expectNobodyLeft(at: semaphore.path, client)
+            try await expectNoChildren(at: semaphore.path, client)
         }
     }
 
@@ -65,7 +65,7 @@ import ZooKeeperTestKit
             for lease in granted.all { await lease.release() }
             for watcher in watchers { _ = try await watcher.value }
             for lease in granted.all { await lease.release() }
-            try await expectNobodyLeft(at: semaphore.path, client)
+            try await expectNoChildren(at: semaphore.path, client)
         }
     }
 
@@ -73,7 +73,7 @@ import ZooKeeperTestKit
     /// session, so no permit leaks.
     @Test func aLeaseIsNotOrphanedByAReconnect() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let semaphore = try client.semaphore("/permits", permits: 2)
                 for round in 0..<5 {
                     let held = try await semaphore.acquire()
@@ -84,7 +84,7 @@ import ZooKeeperTestKit
                     try await server.restart()
                     await held.release()
                     for task in entering { try await task.value }
-                    try await expectNobodyLeft(at: semaphore.path, client)
+                    try await expectNoChildren(at: semaphore.path, client)
                 }
             }
         }
@@ -172,7 +172,7 @@ import ZooKeeperTestKit
             try await client.delete(front.node)
             for lease in held { await lease.release() }
             for index in [1, 2, 4, 5] { try await waiters[index].value }
-            try await expectNobodyLeft(at: semaphore.path, client)
+            try await expectNoChildren(at: semaphore.path, client)
         }
     }
 

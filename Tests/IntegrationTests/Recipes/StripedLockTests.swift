@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct StripedLockTests {
+@Suite(.startsServers) struct StripedLockTests {
     /// Returns two keys that map to the same stripe and one that maps to a different stripe.
     private func keys(of lock: StripedLock) -> (one: String, same: String, other: String) {
         let keys = (0..<1000).map { "key-\($0)" }
@@ -31,7 +31,7 @@ import ZooKeeperTestKit
                 let taken = try await lock.tryAcquire([keys.other])
                 #expect(taken == nil)
             }
-            for key in [keys.one, keys.other] { try await expectNobodyLeft(at: lock.path(of: key), client) }
+            for key in [keys.one, keys.other] { try await expectNoChildren(at: lock.path(of: key), client) }
             let data = try await client.get(lock.path).data
             #expect(String(decoding: data, as: UTF8.self) == "zookeeper-locks 1\nstripes 16 fnv-1a-64\n")
         }

@@ -31,7 +31,7 @@ import ZooKeeperTestKit
         try output.split(separator: "\n").map { try JSONDecoder().decode(Line.self, from: Data($0.utf8)) }
     }
 
-    @Test(.weighty) func twelveWorkersTakeTurnsOnExistingServer() async throws {
+    @Test(.startsServers) func twelveWorkersTakeTurnsOnExistingServer() async throws {
         let server = try await SharedServer.server.value
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
             "--servers", server.connectString, "--workers", "12", "--rounds", "5", "--hold", "5ms", "--json",
@@ -56,7 +56,9 @@ import ZooKeeperTestKit
         #expect(summary.tokensRising == true)
     }
 
-    @Test(.alone, .allowsForLateness(of: .milliseconds(200))) func queueResumesAfterHolderIsKilled() async throws {
+    @Test(.exclusive, .toleratesSchedulingDelay(upTo: .milliseconds(200))) func queueResumesAfterHolderIsKilled()
+        async throws
+    {
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
             "--crash", "--hold", "20ms", "--json",
         ])
@@ -70,7 +72,8 @@ import ZooKeeperTestKit
         #expect(recovery <= bound)
     }
 
-    @Test(.weighty, .allowsForLateness(of: .milliseconds(200))) func partitionedHolderStopsBeforeItsZnodeIsDeleted()
+    @Test(.startsServers, .toleratesSchedulingDelay(upTo: .milliseconds(200)))
+    func partitionedHolderStopsBeforeItsZnodeIsDeleted()
         async throws
     {
         let (status, output, error) = try await BuiltProgram("fair-queue").run([
@@ -104,7 +107,7 @@ import ZooKeeperTestKit
         #expect(summary.lost == 0)
     }
 
-    @Test(.weighty, arguments: [Signal.kill, .interrupt, .terminate])
+    @Test(.startsServers, arguments: [Signal.kill, .interrupt, .terminate])
     func signalLeavesNoProcessesOrFilesBehind(signal: Signal) async throws {
         let program = try BuiltProgram("fair-queue")
         // A unique TMPDIR identifies every child process, because it appears in their environments and command lines.
@@ -120,7 +123,7 @@ import ZooKeeperTestKit
             var hasBegun = false
             for try await line in execution.standardOutput.strings() where !hasBegun && line.contains("acquired") {
                 hasBegun = true
-                #expect(!TestServerTraces.processes(mentioning: directory).isEmpty)
+                #expect(!TestServerLeftovers.processes(mentioning: directory).isEmpty)
                 try execution.send(signal: signal)
             }
             return hasBegun
@@ -130,9 +133,11 @@ import ZooKeeperTestKit
         let deadline = ContinuousClock.now + .seconds(10)
         var left = ["?"]
         while ContinuousClock.now < deadline, !left.isEmpty {
-            left = TestServerTraces.processes(mentioning: directory).map { "process \($0)" }
+            left = TestServerLeftovers.processes(mentioning: directory).map { "process \($0)" }
             left += try FileManager.default.contentsOfDirectory(atPath: directory)
-            left += TestServerTraces.processes(mentioning: program.path).filter { isOrphan($0) }.map { "worker \($0)" }
+            left += TestServerLeftovers.processes(mentioning: program.path).filter { isOrphan($0) }.map {
+                "worker \($0)"
+            }
             if !left.isEmpty { try await Task.sleep(for: .milliseconds(20)) }
         }
         #expect(left == [])

@@ -4,20 +4,20 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.weighty) struct LockQueueTests {
+@Suite(.startsServers) struct LockQueueTests {
     @Test func positionsCountDown() async throws {
         try await SharedServer.withClient { client in
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             let seen = Recorder<Int>()
             let third = Task {
                 try await lock.acquire(onPosition: { position in
                     seen.append(position.ahead)
                 })
             }
-            try await untilChildren(of: lock, count: 3)
+            try await waitForChildren(of: lock, count: 3)
             await first.release()
             await (try await second.value).release()
             let lease = try await third.value
@@ -34,7 +34,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
             let waiter = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             waiter.cancel()
             await #expect(throws: LockError.cancelled(lock.path)) { try await waiter.value }
             #expect(try await client.children(lock.path).count == 1)
@@ -47,17 +47,17 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             let entered = Recorder<Bool>()
             let third = Task {
                 let lease = try await lock.acquire()
                 entered.append(true)
                 return lease
             }
-            try await untilChildren(of: lock, count: 3)
+            try await waitForChildren(of: lock, count: 3)
             second.cancel()
             _ = await second.result
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             #expect(entered.all.isEmpty)
             await first.release()
             await (try await third.value).release()
@@ -105,7 +105,7 @@ import ZooKeeperTestKit
             print("random cancellations and timeouts: \(outcomes)")
             #expect(Set(outcomes.keys).isSubset(of: ["granted", "timed out", "cancelled"]))
             // On a busy machine, a response can take more than a second. The delete then finishes in the background.
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
             for lock in locks { await lock.client.close() }
         }
     }

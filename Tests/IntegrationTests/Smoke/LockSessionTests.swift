@@ -5,14 +5,14 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests locks when a session ends or a connection is lost.
-@Suite(.weighty) struct LockSessionTests {
+@Suite(.startsServers) struct LockSessionTests {
     @Test func waiterAcquiresLockWhenHolderSessionEnds() async throws {
         try await SharedServer.withRoot { configuration in
             let holder = try await ZooKeeperClient.connect(configuration)
             let waiter = try await ZooKeeperClient.connect(configuration)
             let first = try await holder.lock("/lock").acquire()
             let next = Task { try await waiter.lock("/lock").acquire() }
-            try await untilChildren(of: try waiter.lock("/lock"), count: 2)
+            try await waitForChildren(of: try waiter.lock("/lock"), count: 2)
             await holder.close()
             let second = try await next.value
             #expect(second.fencingToken > first.fencingToken)
@@ -38,7 +38,7 @@ import ZooKeeperTestKit
                 }
             }
             await #expect(throws: BodyError.self) { try await client.lock("/lock").withLock { _ in throw BodyError() } }
-            try await expectNobodyLeft(at: NodePath("/lock"), client)
+            try await expectNoChildren(at: NodePath("/lock"), client)
         }
     }
 
@@ -68,7 +68,7 @@ import ZooKeeperTestKit
     }
 
     @Test func queueOrderSurvivesServerRestart() async throws {
-        try await TestServer.withPatience { server, configuration in
+        try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
                 let lock = try client.lock("/lock")
                 let lease = try await lock.acquire()
@@ -76,25 +76,25 @@ import ZooKeeperTestKit
                 var waiters: [Task<Void, any Error>] = []
                 for number in 0..<5 {
                     waiters.append(Task { try await lock.withLock { _ in _ = order.append(number) } })
-                    try await untilChildren(of: lock, count: number + 2)
+                    try await waitForChildren(of: lock, count: number + 2)
                 }
                 try await server.restart()
                 #expect(lease.isHeld)
                 await lease.release()
                 for waiter in waiters { try await waiter.value }
                 #expect(order.all == [0, 1, 2, 3, 4])
-                try await expectNobodyLeft(at: lock.path, client)
+                try await expectNoChildren(at: lock.path, client)
             }
         }
     }
 
     @Test func nodesReleasedWhileDisconnectedAreDeletedAfterReconnect() async throws {
         try await TestServer.with { server in
-            try await ZooKeeperClient.with(.brief(server.connectString)) { client in
+            try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let lock = try client.lock("/lock")
                 let lease = try await lock.acquire()
                 let waiter = Task { try await lock.acquire() }
-                try await untilChildren(of: lock, count: 2)
+                try await waitForChildren(of: lock, count: 2)
                 let states = client.states
                 try await server.kill()
                 _ = await first(of: states) { $0 == .suspended }
@@ -104,7 +104,7 @@ import ZooKeeperTestKit
                 await lease.release()
                 #expect(ContinuousClock.now - start < .seconds(2))
                 try await server.restart()
-                try await untilChildren(of: lock, count: 0)
+                try await waitForChildren(of: lock, count: 0)
             }
         }
     }

@@ -8,7 +8,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// `zklock run` as scripts use it.
-@Suite(.weighty) struct ZklockRunTests {
+@Suite(.startsServers) struct ZklockRunTests {
     @Test func runExitsWithTheCommandsStatus() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
@@ -94,21 +94,21 @@ import ZooKeeperTestKit
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
                 let lease = try await client.lock("/x").acquire()
-                let ended = try await zklock.runUntilServed(["run", "--try", "/x", "--", "echo", "no"])
+                let ended = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "echo", "no"])
                 print("--try on a held lock: \(ended.elapsed)")
                 #expect(ended.status == 124)
                 #expect(ended.output == "")
                 let holder = try #require(try await client.queue(of: lease.path).holder)
                 #expect(ended.error.contains("held by \(holder)"), "\(ended.error)")
                 #expect(ended.elapsed < .seconds(8))
-                let other = try await zklock.runUntilServed([
+                let other = try await zklock.runRetryingConnection([
                     "run", "--try", "-q", "--conflict-exit-code", "3", "/x", "--", "echo", "no",
                 ])
                 #expect(other.status == 3)
                 #expect(other.error == "")
                 #expect(try await client.children(lease.path).count == 1)
                 await lease.release()
-                let free = try await zklock.runUntilServed(["run", "--try", "/x", "--", "echo", "yes"])
+                let free = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "echo", "yes"])
                 #expect(free.output == "yes\n", "\(free.error)")
             }
         }
@@ -125,7 +125,7 @@ import ZooKeeperTestKit
                 #expect(ended.status == 124)
                 #expect(ended.error.contains("the holder"), "\(ended.error)")
                 #expect(ended.elapsed >= .seconds(4))
-                try await within(.seconds(6)) { try await untilChildren(of: lease.path, client, count: 1) }
+                try await within(.seconds(6)) { try await waitForChildren(of: lease.path, client, count: 1) }
                 await lease.release()
             }
         }

@@ -3,7 +3,7 @@ import Subprocess
 /// Runs shell scripts that invoke `zklock`.
 enum Shell {
     /// Runs `script` to completion, with `ZKLOCK` and `ZKLOCK_SERVERS` in its environment.
-    static func run(_ shell: String, _ script: String, _ zklock: Zklock) async throws -> Zklock.Ended {
+    static func run(_ shell: String, _ script: String, _ zklock: Zklock) async throws -> Zklock.RunResult {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(
             .name("env"),
@@ -14,7 +14,7 @@ enum Shell {
             case .exited(let code): code
             case .signaled(let signal): 128 + signal
             }
-        return Zklock.Ended(
+        return Zklock.RunResult(
             status: status, output: result.standardOutput, error: result.standardError, elapsed: .now - start)
     }
 }

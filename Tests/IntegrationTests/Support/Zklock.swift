@@ -18,7 +18,7 @@ struct Zklock: Sendable {
         servers = configuration.servers
     }
 
-    struct Ended: Sendable {
+    struct RunResult: Sendable {
         /// The exit status as a shell reports it, which is 128 + n for signal n.
         var status: Int32
         var output: String
@@ -27,19 +27,19 @@ struct Zklock: Sendable {
     }
 
     /// Runs zklock and waits for it to exit.
-    func run(_ arguments: [String]) async throws -> Ended {
+    func run(_ arguments: [String]) async throws -> RunResult {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(
             .name("env"), arguments: Arguments(["ZKLOCK_SERVERS=\(servers)", path] + arguments), input: .none,
             output: .string(limit: 10_000_000), error: .string(limit: 1_000_000))
-        return Ended(
+        return RunResult(
             status: result.terminationStatus.shellStatus, output: result.standardOutput, error: result.standardError,
             elapsed: .now - start)
     }
 
     /// Runs zklock, retrying if it could not connect in time. `--try` allows only two seconds to connect, which may not
     /// be enough on a busy machine.
-    func runUntilServed(_ arguments: [String]) async throws -> Ended {
+    func runRetryingConnection(_ arguments: [String]) async throws -> RunResult {
         for _ in 1...5 {
             let ended = try await run(arguments)
             guard ended.status == 125, ended.error.contains("no server at \(servers)") else { return ended }
@@ -51,14 +51,14 @@ struct Zklock: Sendable {
     typealias Reaction = @Sendable (pid_t) async throws -> Void
 
     /// Runs zklock, calls `body` with its process ID once `ready` appears on standard output, and waits for it to exit.
-    func run(_ arguments: [String], whenReady body: @escaping Reaction) async throws -> Ended {
+    func run(_ arguments: [String], whenReady body: @escaping Reaction) async throws -> RunResult {
         try await run(arguments, onOutput: ["ready": body])
     }
 
     /// Runs zklock, calls each reaction on the first line that contains its key, and waits for zklock to exit.
     func run(
         _ arguments: [String], onOutput: [String: Reaction] = [:], onError: [String: Reaction] = [:]
-    ) async throws -> Ended {
+    ) async throws -> RunResult {
         let start = ContinuousClock.now
         let result = try await Subprocess.run(
             .name("env"), arguments: Arguments(["ZKLOCK_SERVERS=\(servers)", path] + arguments), input: .none,
@@ -71,7 +71,7 @@ struct Zklock: Sendable {
             let output = try await Self.read(execution.standardOutput.strings(), of: pid, onOutput)
             return (output, try await errors.value)
         }
-        return Ended(
+        return RunResult(
             status: result.terminationStatus.shellStatus, output: result.closureResult.0, error: result.closureResult.1,
             elapsed: .now - start)
     }
@@ -133,7 +133,7 @@ func withDirectory<R>(
 }
 
 /// A command that prints "ready" and then runs until ``finish()`` is called.
-struct PatientCommand {
+struct BlockingCommand {
     private let file: String
 
     init(in directory: String) { file = "\(directory)/end" }
@@ -188,7 +188,7 @@ enum StubbornCommand {
 
     /// Waits for all `processes` to exit and returns when the last one did. There is no notification for this, so it
     /// polls every millisecond on a dedicated thread that other tests cannot delay.
-    static func untilGone(_ processes: [pid_t], atMost limit: Duration = .seconds(30)) async throws
+    static func waitForExit(_ processes: [pid_t], atMost limit: Duration = .seconds(30)) async throws
         -> ContinuousClock.Instant
     {
         let end = ContinuousClock.now + limit

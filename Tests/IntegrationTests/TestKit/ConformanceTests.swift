@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// Checks that `MemoryEnsemble` and a real server produce the same results for the same random steps.
-@Suite(.weighty) struct ConformanceTests {
+@Suite(.startsServers) struct ConformanceTests {
     static let steps = 600
     /// Ten seeds run by default. Set `CONFORMANCE_SEEDS`, for example to 100, to run more.
     static let seeds = 1...(getenv("CONFORMANCE_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? 10)
@@ -26,7 +26,7 @@ import ZooKeeperTestKit
     @Test func deletionEventReachesOnlyClientsWithReadPermission() async throws {
         let (parent, node) = (NodePath(unchecked: "/a"), NodePath(unchecked: "/a/b"))
         let steps: [ConformanceStep] = [
-            .requests(client: 0, [.authenticate(ConformanceNames.credentials[0])]),
+            .requests(client: 0, [.authenticate(ConformanceValues.credentials[0])]),
             .requests(client: 0, [.create(parent, [], .persistent, [.open])]),
             .requests(client: 0, [.create(node, [], .ephemeral, [.creator])]),
             .requests(client: 0, [.get(node, watch: true)]),
@@ -51,7 +51,7 @@ import ZooKeeperTestKit
                 expire: { try await ensemble.expireSession(of: $0) })
             try await real.start(clients: 3)
             try await memory.start(clients: 3)
-            var view = ConformanceView()
+            var view = ConformanceComparator()
             var found: (Int, String)?
             for (index, step) in steps.enumerated() {
                 let theirs = try await real.perform(step)

@@ -9,11 +9,11 @@ extension TestEnsembleTests {
         private struct Failure: Error {}
 
         @Test func `Members in any state are cleaned up and the body's error is rethrown`() async throws {
-            try await TestServerTraces.expectNone { environment in
+            try await TestServerLeftovers.expectNone { environment in
                 await #expect(throws: Failure.self) {
                     try await TestEnsemble.with(environment: environment) { ensemble in
                         for member in ensemble.members {
-                            #expect(!TestServerTraces.processes(mentioning: member.directory).isEmpty)
+                            #expect(!TestServerLeftovers.processes(mentioning: member.directory).isEmpty)
                         }
                         try ensemble.members[0].pause()
                         try await ensemble.members[1].kill()
@@ -24,7 +24,7 @@ extension TestEnsembleTests {
         }
 
         @Test func `Members are cleaned up when the task is cancelled in the body`() async throws {
-            try await TestServerTraces.expectNone { environment in
+            try await TestServerLeftovers.expectNone { environment in
                 let (started, start) = AsyncStream<Void>.makeStream()
                 let task = Task {
                     try await TestEnsemble.with(environment: environment) { _ in
@@ -40,7 +40,7 @@ extension TestEnsembleTests {
 
         @Test(arguments: [0, 5, 50, 500])
         func `Members are cleaned up when the task is cancelled during startup`(milliseconds: Int) async throws {
-            try await TestServerTraces.expectNone { environment in
+            try await TestServerLeftovers.expectNone { environment in
                 let task = Task {
                     try await TestEnsemble.with(environment: environment) { _ in
                         try await Task.sleep(for: .seconds(3600))
@@ -53,7 +53,7 @@ extension TestEnsembleTests {
         }
 
         @Test func `Members are cleaned up when one fails to start`() async throws {
-            try await TestServerTraces.expectNone { environment in
+            try await TestServerLeftovers.expectNone { environment in
                 var configuration = TestEnsemble.Configuration()
                 configuration.member.additionalSettings = ["tickTime": "soon"]
                 let error = await #expect(throws: TestKitError.self) {

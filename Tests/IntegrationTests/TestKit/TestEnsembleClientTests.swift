@@ -45,7 +45,7 @@ extension TestEnsembleTests {
 
         /// A paused member still accepts connections. A client that tried it a second time would have no time left to
         /// reach another member.
-        @Test(.allowsForLateness(of: .seconds(1))) func `Sessions survive a paused member`() async throws {
+        @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func `Sessions survive a paused member`() async throws {
             try await TestEnsemble.with { ensemble in
                 var clients: [ZooKeeperClient] = []
                 for _ in 0..<12 {
@@ -131,7 +131,7 @@ extension TestEnsembleTests {
                                 }
                             }
                         )
-                        try await untilChildren(of: lock, count: number + 2)
+                        try await waitForChildren(of: lock, count: number + 2)
                     }
                     let queue = Set(try await client.children(lock.path))
                     try await restartAll(ensemble, client)
@@ -147,7 +147,7 @@ extension TestEnsembleTests {
                     let tokens = [lease.fencingToken] + grants.all.map(\.token)
                     #expect(zip(tokens, tokens.dropFirst()).allSatisfy { $0 < $1 })
                     // This client's member may apply the last deletion later than the member that received the request.
-                    try await expectNobodyLeft(at: lock.path, client)
+                    try await expectNoChildren(at: lock.path, client)
                 }
                 for client in waiting { await client.close() }
             }

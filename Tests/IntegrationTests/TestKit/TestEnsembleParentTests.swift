@@ -6,20 +6,20 @@ import Testing
 extension TestEnsembleTests {
     @Suite struct Parents {
         @Test func `Members are cleaned up when the process that started them is killed`() async throws {
-            try await TestServerTraces.expectNone { environment in
+            try await TestServerLeftovers.expectNone { environment in
                 let parent = try #require(environment["TMPDIR"])
                 let demo = try Self.start(
                     Self.program(), ["--ensemble", "--rounds", "1000"], directory: parent)
                 // Each member records its PID when it is launched.
                 try await Self.until("three members are running") {
-                    let servers = TestServerTraces.processes(mentioning: "QuorumPeerMain")
-                    return TestServerTraces.processes(mentioning: parent).count(where: servers.contains) == 3
+                    let servers = TestServerLeftovers.processes(mentioning: "QuorumPeerMain")
+                    return TestServerLeftovers.processes(mentioning: parent).count(where: servers.contains) == 3
                 }
                 #expect(kill(demo, SIGKILL) == 0)
                 var status: Int32 = 0
                 #expect(waitpid(demo, &status, 0) == demo)
                 try await Self.until("all processes have exited") {
-                    TestServerTraces.processes(mentioning: parent).isEmpty
+                    TestServerLeftovers.processes(mentioning: parent).isEmpty
                 }
             }
         }

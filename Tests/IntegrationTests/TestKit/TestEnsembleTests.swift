@@ -5,7 +5,7 @@ import ZooKeeper
 @testable import ZooKeeperTestKit
 
 /// These tests run serially, because each one needs three JVMs.
-@Suite(.weighty, .serialized) struct TestEnsembleTests {}
+@Suite(.startsServers, .serialized) struct TestEnsembleTests {}
 
 extension TestServer {
     /// Polls until the member responds, which on a busy machine can take longer than the timeout of ``mode()``.
@@ -39,9 +39,10 @@ extension TestEnsembleTests {
                 // All members belong to the same ensemble, so a write through one is visible through the others.
                 let path = try NodePath("/written")
                 let first = ensemble.members[0].connectString
-                _ = try await ZooKeeperClient.with(.brief(first)) { client in try await client.create(path) }
+                _ = try await ZooKeeperClient.with(.toleratingRestarts(first)) { client in try await client.create(path)
+                }
                 for member in ensemble.members {
-                    try await ZooKeeperClient.with(.brief(member.connectString)) { client in
+                    try await ZooKeeperClient.with(.toleratingRestarts(member.connectString)) { client in
                         try await client.sync()
                         let stat = try await client.exists(path)
                         #expect(stat != nil)
@@ -74,7 +75,7 @@ extension TestEnsembleTests {
                 #expect(try await ensemble.leader() === leader)
                 #expect(try await ensemble.followers().count == 1)
                 // The other two members still form a quorum.
-                _ = try await ZooKeeperClient.with(.brief(leader.connectString)) { client in
+                _ = try await ZooKeeperClient.with(.toleratingRestarts(leader.connectString)) { client in
                     try await client.create(NodePath("/written"))
                 }
                 try follower.resume()
@@ -119,9 +120,9 @@ extension TestEnsembleTests {
                 try await ensemble.start()
                 for member in ensemble.members { _ = await member.knownMode() }
                 // Running members are not restarted.
-                let before = try ensemble.members.map { try TestServerTraces.processIdentifier(of: $0) }
+                let before = try ensemble.members.map { try TestServerLeftovers.processIdentifier(of: $0) }
                 try await ensemble.start()
-                #expect(try ensemble.members.map { try TestServerTraces.processIdentifier(of: $0) } == before)
+                #expect(try ensemble.members.map { try TestServerLeftovers.processIdentifier(of: $0) } == before)
             }
         }
 

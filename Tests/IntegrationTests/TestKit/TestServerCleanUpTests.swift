@@ -3,19 +3,19 @@ import Testing
 
 @testable import ZooKeeperTestKit
 
-@Suite(.weighty) struct TestServerCleanUpTests {
+@Suite(.startsServers) struct TestServerCleanUpTests {
     private struct Failure: Error {}
 
     @Test func `The server is cleaned up when the body returns`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
-                #expect(!TestServerTraces.processes(mentioning: server.directory).isEmpty)
+                #expect(!TestServerLeftovers.processes(mentioning: server.directory).isEmpty)
             }
         }
     }
 
     @Test func `The server is cleaned up and the error is rethrown when the body throws`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             await #expect(throws: Failure.self) {
                 try await TestServer.with(.init(), environment: environment) { _ in throw Failure() }
             }
@@ -23,14 +23,14 @@ import Testing
     }
 
     @Test func `A paused or killed server is cleaned up`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { try $0.pause() }
             try await TestServer.with(.init(), environment: environment) { try await $0.kill() }
         }
     }
 
     @Test func `The server is cleaned up when the task is cancelled in the body`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             let (started, start) = AsyncStream<Void>.makeStream()
             let task = Task {
                 try await TestServer.with(.init(), environment: environment) { _ in
@@ -47,7 +47,7 @@ import Testing
     // The delays cover every phase of startup: before the guardian starts, at launch, and while the server initializes.
     @Test(arguments: [0, 1, 2, 4, 8, 16, 32, 64, 128, 256])
     func `The server is cleaned up when the task is cancelled during startup`(milliseconds: Int) async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             let task = Task {
                 try await TestServer.with(.init(), environment: environment) { _ in
                     try await Task.sleep(for: .seconds(3600))
@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test func `A failed start is cleaned up and its error includes the log`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             var configuration = TestServer.Configuration()
             configuration.additionalSettings = ["tickTime": "soon"]
             let error = await #expect(throws: TestKitError.self) {
@@ -72,7 +72,7 @@ import Testing
     }
 
     @Test func `A port conflict is reported and every attempt is cleaned up`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { first in
                 var configuration = TestServer.Configuration()
                 configuration.additionalSettings = ["clientPort": String(first.port)]
@@ -87,7 +87,7 @@ import Testing
     }
 
     @Test func `The server is cleaned up when startup times out`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             var configuration = TestServer.Configuration()
             configuration.startTimeout = .milliseconds(1)
             // Listen on a port that is never probed, so that startup times out even if the test itself is delayed.
@@ -102,10 +102,10 @@ import Testing
     }
 
     @Test func `The server is cleaned up even if the guardian was killed`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
-                let guardians = TestServerTraces.processes(mentioning: "zookeeper-testkit-guardian")
-                let own = TestServerTraces.processes(mentioning: server.directory).filter(guardians.contains)
+                let guardians = TestServerLeftovers.processes(mentioning: "zookeeper-testkit-guardian")
+                let own = TestServerLeftovers.processes(mentioning: server.directory).filter(guardians.contains)
                 #expect(own.count == 1)
                 for pid in own { #expect(Glibc.kill(pid, SIGKILL) == 0) }
             }
@@ -113,7 +113,7 @@ import Testing
     }
 
     @Test func `The guardian does not kill an unrelated process with a stale PID`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             try await TestServer.with(.init(), environment: environment) { server in
                 // Simulate this process reusing the server's PID. It must survive for the test to finish.
                 try ServerFiles.write("\(getpid())\n", to: server.directory + "/stale.pid")
@@ -122,7 +122,7 @@ import Testing
     }
 
     @Test func `The error for missing Java includes the install commands`() async throws {
-        try await TestServerTraces.expectNone { environment in
+        try await TestServerLeftovers.expectNone { environment in
             let bare = environment.merging(["PATH": "/nonexistent", "JAVA_HOME": "/nonexistent"]) { $1 }
                 .filter { $0.key != "ZOOKEEPER_JAVA" }
             let error = await #expect(throws: TestKitError.self) {
@@ -148,6 +148,6 @@ import Testing
         let server = try await TestServer.with { $0 }
         let error = await #expect(throws: TestKitError.self) { try await server.restart() }
         #expect(error?.code == .notRunning)
-        #expect(!TestServerTraces.exists(server.directory))
+        #expect(!TestServerLeftovers.exists(server.directory))
     }
 }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ZooKeeperTestKit
 
-@Suite(.weighty) struct TestServerLifecycleTests {
+@Suite(.startsServers) struct TestServerLifecycleTests {
     /// Returns the zxid of the server's last write.
     private func lastTransaction(_ server: TestServer) async throws -> Int {
         let line = try #require(
@@ -42,11 +42,11 @@ import Testing
 
     @Test func `The body's value is returned after the server has exited`() async throws {
         let (port, directory, pid) = try await TestServer.with { server in
-            #expect(TestServerTraces.exists(server.directory))
-            return (server.port, server.directory, try TestServerTraces.processIdentifier(of: server))
+            #expect(TestServerLeftovers.exists(server.directory))
+            return (server.port, server.directory, try TestServerLeftovers.processIdentifier(of: server))
         }
-        #expect(!TestServerTraces.exists(directory))
-        #expect(!TestServerTraces.exists("/proc/\(pid)"))
+        #expect(!TestServerLeftovers.exists(directory))
+        #expect(!TestServerLeftovers.exists("/proc/\(pid)"))
         await #expect(throws: TestKitError.self) {
             try await FourLetterWord("ruok").send(toPort: port, timeout: .seconds(5))
         }
@@ -70,11 +70,11 @@ import Testing
             try openSession(server)
             let before = try await lastTransaction(server)
             #expect(before > 0)
-            let (port, pid) = (server.port, try TestServerTraces.processIdentifier(of: server))
+            let (port, pid) = (server.port, try TestServerLeftovers.processIdentifier(of: server))
 
             try await server.kill()
-            #expect(!TestServerTraces.exists("/proc/\(pid)"))
-            #expect(!TestServerTraces.exists(server.directory + "/server.pid"))
+            #expect(!TestServerLeftovers.exists("/proc/\(pid)"))
+            #expect(!TestServerLeftovers.exists(server.directory + "/server.pid"))
             let refused = await #expect(throws: TestKitError.self) { try await server.fourLetterWord("ruok") }
             #expect(refused?.code == .noAnswer)
             let dead = await #expect(throws: TestKitError.self) { try await server.kill() }
@@ -84,17 +84,17 @@ import Testing
             try await server.restart()
             #expect(server.port == port)
             #expect(try await lastTransaction(server) >= before)
-            #expect(try TestServerTraces.processIdentifier(of: server) != pid)
+            #expect(try TestServerLeftovers.processIdentifier(of: server) != pid)
         }
     }
 
     @Test func `Restart replaces a running or paused server`() async throws {
         try await TestServer.with { server in
             for isPaused in [false, true] {
-                let pid = try TestServerTraces.processIdentifier(of: server)
+                let pid = try TestServerLeftovers.processIdentifier(of: server)
                 if isPaused { try server.pause() }
                 try await server.restart()
-                #expect(!TestServerTraces.exists("/proc/\(pid)"))
+                #expect(!TestServerLeftovers.exists("/proc/\(pid)"))
                 #expect(try await server.fourLetterWord("ruok") == "imok")
             }
         }

@@ -23,7 +23,7 @@ final class PseudoTerminal: Sendable {
     ) async throws -> sending R {
         let terminal = try PseudoTerminal(zklock.environment + environment)
         do {
-            try await terminal.shows("$ ")
+            try await terminal.waitForOutput("$ ")
             let result = try await body(terminal)
             terminal.end()
             return result
@@ -134,14 +134,16 @@ final class PseudoTerminal: Sendable {
     func enter(_ line: String) { type(line + "\n") }
 
     /// Waits until `text` has appeared `count` times. Typed input is echoed, so it counts too.
-    func shows(_ text: String, times count: Int = 1, sourceLocation: SourceLocation = #_sourceLocation) async throws {
-        try await shows(sourceLocation: sourceLocation) {
+    func waitForOutput(_ text: String, times count: Int = 1, sourceLocation: SourceLocation = #_sourceLocation)
+        async throws
+    {
+        try await waitForOutput(sourceLocation: sourceLocation) {
             $0.split(separator: text, omittingEmptySubsequences: false).count > count
         }
     }
 
     /// Waits until the output so far satisfies `predicate`.
-    func shows(sourceLocation: SourceLocation = #_sourceLocation, _ predicate: (String) -> Bool) async throws {
+    func waitForOutput(sourceLocation: SourceLocation = #_sourceLocation, _ predicate: (String) -> Bool) async throws {
         let deadline = ContinuousClock.now + .seconds(20)
         let timer = TimerThread.shared.schedule(at: deadline) { [continuation] in continuation.yield() }
         defer { TimerThread.shared.cancel(timer) }

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// How `zklock` parses its command line and environment variables.
-@Suite(.weighty) struct ZklockArgumentTests {
+@Suite(.startsServers) struct ZklockArgumentTests {
     @Test(arguments: ["bash", "dash"]) func tenThousandArgumentsAreParsedQuickly(shell: String) async throws {
         try await SharedServer.withRoot { configuration in
             // `ulimit -t` makes the kernel kill zklock after 4 seconds of CPU time.
@@ -55,7 +55,7 @@ import ZooKeeperLocks
         try await SharedServer.withRoot { configuration in
             try await withDirectory { directory in
                 let zklock = try Zklock(configuration)
-                let command = PatientCommand(in: directory)
+                let command = BlockingCommand(in: directory)
                 func file(_ name: String, _ bytes: [UInt8]) -> String {
                     #expect(FileManager.default.createFile(atPath: "\(directory)/\(name)", contents: Data(bytes)))
                     return "\(directory)/\(name)"
@@ -73,7 +73,7 @@ import ZooKeeperLocks
                     for file in saved {
                         // Status 124 proves that this is the same user. Another user could not even see that the lock
                         // is held.
-                        let sameUser = try await zklock.runUntilServed([
+                        let sameUser = try await zklock.runRetryingConnection([
                             "run", "--try", "--auth-file", file, "/x", "--", "true",
                         ])
                         #expect(sameUser.status == 124, "\(file): \(sameUser.error)")

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// `zklock bench`.
-@Suite(.weighty) struct ZklockBenchTests {
+@Suite(.startsServers) struct ZklockBenchTests {
     private struct Line: Decodable {
         var event: String
         var perSecond: Int
@@ -52,10 +52,10 @@ import ZooKeeperTestKit
         try await SharedServer.withRoot { configuration in
             try await PseudoTerminal.with(Zklock(configuration)) { terminal in
                 terminal.enter("\"$ZKLOCK\" bench --duration 10m")
-                try await terminal.shows("zklock: write a znode: 0 %")
+                try await terminal.waitForOutput("zklock: write a znode: 0 %")
                 terminal.type("\u{3}")
                 terminal.enter("echo status $?.")
-                try await terminal.shows("status 130.")
+                try await terminal.waitForOutput("status 130.")
             }
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(.root) }
             #expect(left == [])

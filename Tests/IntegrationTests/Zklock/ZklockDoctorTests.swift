@@ -5,10 +5,10 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// `zklock doctor`, and the warnings of other subcommands, on servers with unsuitable settings.
-@Suite(.weighty) struct ZklockDoctorTests {
+@Suite(.startsServers) struct ZklockDoctorTests {
     /// Runs `zklock doctor` through a relay that rejects `conf`, as a stock server does. The server itself has to allow
     /// that command, because the test kit uses it.
-    private func doctorWithoutConf(_ server: TestServer, _ options: String = "") async throws -> Zklock.Ended {
+    private func doctorWithoutConf(_ server: TestServer, _ options: String = "") async throws -> Zklock.RunResult {
         let relay = #"""
             my $listener = IO::Socket::INET->new(LocalAddr => "127.0.0.1", Listen => 16) or die $!;
             if (my $pid = fork // die $!) {

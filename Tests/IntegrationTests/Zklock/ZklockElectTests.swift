@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// `zklock elect`, which runs a command while it is the leader.
-@Suite(.weighty) struct ZklockElectTests {
+@Suite(.startsServers) struct ZklockElectTests {
     /// A command that prints "ready" and its term number, then runs until `file` exists and exits with 7.
     private static func service(until file: String) -> [String] {
         ["sh", "-c", "echo ready $ZKLOCK_TOKEN; while [ ! -e '\(file)' ]; do sleep 0.02; done; exit 7"]
@@ -28,7 +28,7 @@ import ZooKeeperTestKit
         return ["bash", "-c", script, "x"] + StubbornCommand.arguments(directory)
     }
 
-    private static func terms(_ ended: Zklock.Ended) -> [Int64] {
+    private static func terms(_ ended: Zklock.RunResult) -> [Int64] {
         ended.output.split(separator: "\n").compactMap { $0.split(separator: " ").last.flatMap { Int64($0) } }
     }
 
@@ -69,7 +69,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(50))) func leaderStopsDuringAnOutageAndIsReelectedAfterwards()
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func leaderStopsDuringAnOutageAndIsReelectedAfterwards()
         async throws
     {
         try await TestServer.with { server in
@@ -83,7 +83,7 @@ import ZooKeeperTestKit
                     let processes = try StubbornCommand.processes(directory)
                     let start = ContinuousClock.now
                     try server.pause()
-                    let exitDelay = try await StubbornCommand.untilGone(processes) - start
+                    let exitDelay = try await StubbornCommand.waitForExit(processes) - start
                     print("server paused: the leader's processes exited after \(exitDelay), session timeout 6 s")
                     #expect(exitDelay < .seconds(6))
                     begun.append(1)
@@ -109,7 +109,7 @@ import ZooKeeperTestKit
                         let leader = try #require(try await client.queue(of: NodePath("/x")).holder)
                         try await client.delete(leader.node)
                     }
-                    _ = try await StubbornCommand.untilGone(processes)
+                    _ = try await StubbornCommand.waitForExit(processes)
                 }
                 #expect(ended.status == 3, "\(ended.error)")
                 #expect(ended.output.contains("again"))
@@ -170,7 +170,7 @@ import ZooKeeperTestKit
                         ])
                     #expect(ended.status == 123, "\(ended.output) \(ended.error)")
                 }
-                try await expectNobodyLeft(at: NodePath("/x"), client)
+                try await expectNoChildren(at: NodePath("/x"), client)
             }
         }
     }
@@ -209,7 +209,7 @@ import ZooKeeperTestKit
                     #expect(ended.error.contains("lost the lock"), "\(ended.error)")
                     #expect(!ended.error.contains("elected again"), "\(ended.error)")
                 }
-                try await expectNobodyLeft(at: NodePath("/x"), client)
+                try await expectNoChildren(at: NodePath("/x"), client)
             }
         }
     }
@@ -233,7 +233,7 @@ import ZooKeeperTestKit
                     #expect(ended.error.contains("asked to release"), "\(ended.error)")
                     #expect(!ended.error.contains("elected again"), "\(ended.error)")
                 }
-                try await expectNobodyLeft(at: NodePath("/x"), client)
+                try await expectNoChildren(at: NodePath("/x"), client)
             }
         }
     }
@@ -255,12 +255,12 @@ import ZooKeeperTestKit
                         // Signal well after zklock has detected the loss, but well before it resumes the guardian.
                         try await Task.sleep(for: .seconds(2))
                         kill(pid, signal)
-                        _ = try await StubbornCommand.untilGone(processes)
+                        _ = try await StubbornCommand.waitForExit(processes)
                     }
                     #expect(ended.status == 123, "\(ended.output) \(ended.error)")
                     #expect(!ended.error.contains("elected again"), "\(ended.error)")
                 }
-                try await expectNobodyLeft(at: NodePath("/x"), client)
+                try await expectNoChildren(at: NodePath("/x"), client)
             }
         }
     }

@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// How long the lock is held, how the command is signalled, and what zklock logs while it waits.
-@Suite(.patient) struct ZklockHoldTests {
+@Suite(.startsIdleServers) struct ZklockHoldTests {
     @Test(arguments: [("true", 0), ("exit 7", 7)] as [(String, Int32)])
     func holdForKeepsTheLockAfterTheCommandExits(command: String, status: Int32) async throws {
         try await SharedServer.withRoot { configuration in
@@ -26,7 +26,7 @@ import ZooKeeperTestKit
                 ["run", "-v", "--hold-for", "5m", "/x", "--", "true"],
                 onError: [
                     "holding the lock for another": { pid in
-                        let other = try await zklock.runUntilServed(["run", "--try", "/x", "--", "echo", "no"])
+                        let other = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "echo", "no"])
                         #expect(other.status == 124 && other.output == "", "\(other.error)")
                         kill(pid, SIGTERM)
                     }
@@ -94,7 +94,7 @@ import ZooKeeperTestKit
                     if waits {
                         #expect(StubbornCommand.isAlive(pid))
                     } else {
-                        _ = try await StubbornCommand.untilGone([pid])
+                        _ = try await StubbornCommand.waitForExit([pid])
                     }
                     #expect(FileManager.default.createFile(atPath: end, contents: Data()))
                 }
@@ -153,7 +153,7 @@ import ZooKeeperTestKit
     }
 
     /// Readers do not send heartbeats while they wait, so little of the lease may be left when the lock is granted.
-    @Test(.allowsForLateness(of: .milliseconds(200)), arguments: [6.63, 7.63, 7.88, 8.13])
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: [6.63, 7.63, 7.88, 8.13])
     func commandGrantedAfterALongWaitIsNotStopped(seconds: Double) async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
@@ -215,14 +215,14 @@ import ZooKeeperTestKit
                 try await ZooKeeperClient.with(configuration) { client in
                     let lease = try await client.lock("/x").acquire()
                     terminal.enter("\"$ZKLOCK\" run --session-timeout 4s /x -- echo ra\"\"n")
-                    try await terminal.shows("1 ahead")
+                    try await terminal.waitForOutput("1 ahead")
                     try server.pause()
-                    try await terminal.shows("no connection to")
+                    try await terminal.waitForOutput("no connection to")
                     try server.resume()
-                    try await terminal.shows(
+                    try await terminal.waitForOutput(
                         "ahead, held by", times: terminal.text.nextOccurrenceCount("ahead, held by"))
                     await lease.release()
-                    try await terminal.shows("ran")
+                    try await terminal.waitForOutput("ran")
                 }
             }
         }

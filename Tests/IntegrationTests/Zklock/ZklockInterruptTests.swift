@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 /// Pressing Ctrl-C while a script, a loop or `make` is running `zklock run` stops the caller too, as with any other
 /// program.
-@Suite(.weighty) struct ZklockInterruptTests {
+@Suite(.startsServers) struct ZklockInterruptTests {
     private static let longRun = "\"$ZKLOCK\" run /x -- sh -c 'echo begun; exec sleep 60'"
 
     /// Runs `script` with `shell` in a terminal, and presses Ctrl-C when `marker` appears.
@@ -24,11 +24,11 @@ import ZooKeeperTestKit
             #expect(FileManager.default.createFile(atPath: file, contents: Data(script.utf8)))
             return try await PseudoTerminal.with(zklock, environment: ["DIRECTORY=\(directory)"]) { terminal in
                 terminal.enter("\(shell) \(file)")
-                try await terminal.shows(marker)
+                try await terminal.waitForOutput(marker)
                 terminal.type("\u{3}")
                 terminal.enter("echo status $?, fin\"\"ished")
                 // Include the comma, because `make` may print "unfinished jobs".
-                try await terminal.shows(", finished")
+                try await terminal.waitForOutput(", finished")
                 return terminal.text
             }
         }
@@ -91,10 +91,10 @@ import ZooKeeperTestKit
                 let lease = try await client.semaphore("/x", permits: 2).acquire()
                 try await PseudoTerminal.with(try Zklock(configuration)) { terminal in
                     terminal.enter("\"$ZKLOCK\" change --permits 3 /x")
-                    try await untilChildren(of: lease.path, client, count: 2)
+                    try await waitForChildren(of: lease.path, client, count: 2)
                     terminal.type("\u{3}")
                     terminal.enter("echo status $?, fin\"\"ished")
-                    try await terminal.shows("status 130, finished")
+                    try await terminal.waitForOutput("status 130, finished")
                 }
                 #expect(try await client.children(lease.path) == [String(lease.node.name)])
                 await lease.release()
@@ -109,10 +109,10 @@ import ZooKeeperTestKit
             try await PseudoTerminal.with(zklock) { terminal in
                 let run = "\"$ZKLOCK\" run --signal INT /x -- sh -c 'echo be\"\"gun; exec sleep 60'"
                 terminal.enter("bash -c '\(run.replacing("'", with: "'\\''")); echo contin\"\"ued'")
-                try await terminal.shows("begun")
+                try await terminal.waitForOutput("begun")
                 let revoked = try await zklock.run(["revoke", "/x"])
                 #expect(revoked.status == 0, "\(revoked.error)")
-                try await terminal.shows("continued")
+                try await terminal.waitForOutput("continued")
             }
         }
     }
@@ -167,8 +167,8 @@ import ZooKeeperTestKit
                 terminal.enter(
                     "sh -c '\"$ZKLOCK\" run /x -- sh -c \"stty raw -echo; kill -TERM \\$\\$\"; echo status $?.; stty -a'"
                 )
-                try await terminal.shows("status 143.")
-                try await terminal.shows("echoke")
+                try await terminal.waitForOutput("status 143.")
+                try await terminal.waitForOutput("echoke")
                 let modes = try #require(terminal.text.split(separator: "status 143.").last)
                 #expect(!modes.contains("-icanon") && !modes.contains("-echo "), "\(terminal.text)")
             }

@@ -3,7 +3,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Labels from other clients are displayed without letting their control characters reach the terminal.
-@Suite(.weighty) struct ZklockLabelTests {
+@Suite(.startsServers) struct ZklockLabelTests {
     /// Contains a sequence that sets the window title, a colour change with a single-byte CSI, and a right-to-left
     /// override.
     private static let label = "nightly \u{1B}]0;owned\u{7}\u{9B}31m\u{202E}日本"
@@ -52,10 +52,10 @@ import ZooKeeperLocks
         try await withHolder { zklock in
             try await PseudoTerminal.with(zklock, environment: ["LC_ALL=C.UTF-8"]) { terminal in
                 terminal.enter("\"$ZKLOCK\" run /x -- true")
-                try await terminal.shows(Self.plain)
+                try await terminal.waitForOutput(Self.plain)
                 terminal.type("\u{3}")
                 terminal.enter("\"$ZKLOCK\" watch /x")
-                try await terminal.shows(Self.plain, times: 2)
+                try await terminal.waitForOutput(Self.plain, times: 2)
                 #expect(isPlain(terminal.text), "\(terminal.text.debugDescription)")
             }
         }

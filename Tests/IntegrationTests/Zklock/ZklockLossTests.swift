@@ -9,11 +9,11 @@ import ZooKeeperTestKit
 
 /// What happens to the command when the lock is lost or zklock dies. The command and its child processes try to
 /// survive.
-@Suite(.weighty, .allowsForLateness(of: .milliseconds(50))) struct ZklockLossTests {
+@Suite(.startsServers, .toleratesSchedulingDelay(upTo: .milliseconds(50))) struct ZklockLossTests {
     private func run(
         _ options: [String], _ zklock: Zklock, _ directory: String,
         then injectFault: @Sendable @escaping (pid_t, [pid_t]) async throws -> Void
-    ) async throws -> (ended: Zklock.Ended, exitDelay: Duration) {
+    ) async throws -> (ended: Zklock.RunResult, exitDelay: Duration) {
         let exitDelay = Recorder<Duration>()
         let ended = try await zklock.run(["run"] + options + ["/x", "--"] + StubbornCommand.arguments(directory)) {
             pid in
@@ -21,7 +21,7 @@ import ZooKeeperTestKit
             #expect(processes.allSatisfy(StubbornCommand.isAlive))
             let start = ContinuousClock.now
             try await injectFault(pid, processes)
-            exitDelay.append(try await StubbornCommand.untilGone(processes) - start)
+            exitDelay.append(try await StubbornCommand.waitForExit(processes) - start)
         }
         return (ended, try #require(exitDelay.all.first, "\(ended.output) \(ended.error)"))
     }
@@ -101,7 +101,7 @@ import ZooKeeperTestKit
                     let holder = try await ZooKeeperClient.with(configuration) { client in
                         try await client.queue(of: NodePath("/x")).holder
                     }
-                    try await StolenSession.end(try #require(holder).session, at: configuration.servers)
+                    try await SessionKiller.end(try #require(holder).session, at: configuration.servers)
                 }
                 print("session ended: all processes exited after \(exitDelay)")
                 #expect(ended.status == 123, "\(ended.error)")
@@ -172,7 +172,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(20))) func commandIsKilledOnLossEvenIfTheGuardianIsStopped()
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(20))) func commandIsKilledOnLossEvenIfTheGuardianIsStopped()
         async throws
     {
         try await SharedServer.withRoot { configuration in
@@ -202,7 +202,7 @@ import ZooKeeperTestKit
                     ["--session-timeout", "4s", "--kill-after", "500ms"], zklock, directory
                 ) { pid, processes in
                     kill(pid, SIGSTOP)
-                    _ = try await StubbornCommand.untilGone(processes)
+                    _ = try await StubbornCommand.waitForExit(processes)
                     kill(pid, SIGCONT)
                 }
                 print("zklock stopped: all processes exited after \(exitDelay), session timeout 4 s")

@@ -4,13 +4,13 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// zklock inside the command of another zklock on the same lock.
-@Suite(.weighty) struct ZklockNestingTests {
+@Suite(.startsServers) struct ZklockNestingTests {
     private static let two = "run --permits 2 /x"
     private static let fewer = "run --permits 2 --replacing 5 /x"
     private static let more = "run --permits 5 --replacing 2 /x"
 
     /// Runs each zklock inside the previous one. The last one has to include its command.
-    private func nest(_ commands: [String]) async throws -> Zklock.Ended {
+    private func nest(_ commands: [String]) async throws -> Zklock.RunResult {
         try await SharedServer.withRoot { configuration in
             let script = "timeout 60 " + commands.map { "\"$ZKLOCK\" \($0)" }.joined(separator: " -- ")
             return try await Shell.run("bash", script, Zklock(configuration))

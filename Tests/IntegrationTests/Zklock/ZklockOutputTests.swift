@@ -6,7 +6,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// How `zklock` behaves when scripts and other programs read its output.
-@Suite(.weighty) struct ZklockOutputTests {
+@Suite(.startsServers) struct ZklockOutputTests {
     private static let printingCommands = [
         "ls /x", "ls /", "watch /x", "watch --json /x", "doctor", "--version", "ls --help",
     ]
@@ -72,7 +72,9 @@ import ZooKeeperTestKit
                 try await PseudoTerminal.with(zklock) { terminal in
                     terminal.enter("\"$ZKLOCK\" watch /x")
                     // The queue does not change, so only the timer can cause a redraw.
-                    try await terminal.shows { Set($0.matches(of: #/holds .* [0-9.]+ s /#).map(\.output)).count >= 3 }
+                    try await terminal.waitForOutput {
+                        Set($0.matches(of: #/holds .* [0-9.]+ s /#).map(\.output)).count >= 3
+                    }
                 }
                 await lease.release()
             }

@@ -2,7 +2,7 @@ import Testing
 import ZooKeeper
 
 /// The Debian package built by `examples/zklock/build-deb`.
-@Suite(.weighty) struct ZklockPackageTests {
+@Suite(.startsServers) struct ZklockPackageTests {
     private static let script =
         #filePath.split(separator: "/").dropLast(4).reduce("") { "\($0)/\($1)" } + "/examples/zklock/build-deb"
 

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// The subcommands that inspect locks, run by a user without read permission.
-@Suite(.weighty) struct ZklockPermissionTests {
+@Suite(.startsServers) struct ZklockPermissionTests {
     @Test func unreadableLockIsNeverReportedAsFree() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)

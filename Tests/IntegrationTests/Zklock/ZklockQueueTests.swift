@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// `zklock ls`, `watch` and `break`.
-@Suite(.weighty) struct ZklockQueueTests {
+@Suite(.startsServers) struct ZklockQueueTests {
     private struct Contender: Decodable {
         var node: String
         var token: Int64
@@ -31,11 +31,11 @@ import ZooKeeperTestKit
 
     /// Runs `body` with a zklock runner, a command for it to run, and a configuration with an empty chroot.
     private func withZklock(
-        _ body: (Zklock, PatientCommand, ZooKeeperClient.Configuration) async throws -> Void
+        _ body: (Zklock, BlockingCommand, ZooKeeperClient.Configuration) async throws -> Void
     ) async throws {
         try await SharedServer.withRoot { configuration in
             try await withDirectory { directory in
-                try await body(try Zklock(configuration), PatientCommand(in: directory), configuration)
+                try await body(try Zklock(configuration), BlockingCommand(in: directory), configuration)
             }
         }
     }
@@ -189,10 +189,10 @@ import ZooKeeperTestKit
                 #expect(FileManager.default.createFile(atPath: file, contents: Data("me:secret\n".utf8)))
                 let run = ["run", "--private", "--auth-file", file, "/x", "--"] + command.arguments
                 let ended = try await zklock.run(run) { _ in
-                    let otherUser = try await zklock.runUntilServed(["run", "--try", "/x", "--", "true"])
+                    let otherUser = try await zklock.runRetryingConnection(["run", "--try", "/x", "--", "true"])
                     #expect(otherUser.status == 125)
                     #expect(otherUser.error.contains("notAuthorized"), "\(otherUser.error)")
-                    let sameUser = try await zklock.runUntilServed([
+                    let sameUser = try await zklock.runRetryingConnection([
                         "run", "--try", "--auth-file", file, "/x", "--", "true",
                     ])
                     #expect(sameUser.status == 124, "\(sameUser.error)")

@@ -3,9 +3,9 @@ import Testing
 import ZooKeeper
 
 /// Commands that exist but cannot be run.
-@Suite(.weighty) struct ZklockScriptTests {
+@Suite(.startsServers) struct ZklockScriptTests {
     /// Writes an executable file from a `printf` format, and runs it under a lock.
-    private func run(_ format: String, _ zklock: Zklock, subcommand: String = "run") async throws -> Zklock.Ended {
+    private func run(_ format: String, _ zklock: Zklock, subcommand: String = "run") async throws -> Zklock.RunResult {
         try await withDirectory { directory in
             let script = """
                 cd '\(directory)' && printf '\(format)' > job && chmod +x job && "$ZKLOCK" \(subcommand) /x -- ./job

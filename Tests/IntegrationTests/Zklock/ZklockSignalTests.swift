@@ -6,7 +6,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// Signals sent to zklock, and keys pressed while its command owns the terminal.
-@Suite(.weighty) struct ZklockSignalTests {
+@Suite(.startsServers) struct ZklockSignalTests {
     @Test(arguments: ["run", "elect"])
     func signalsAreForwardedToTheCommand(subcommand: String) async throws {
         let signals = [
@@ -81,10 +81,10 @@ import ZooKeeperLocks
                 try Data(script.utf8).write(to: URL(filePath: "\(directory)/script"))
                 return try await PseudoTerminal.with(zklock) { terminal in
                     terminal.enter("\"$ZKLOCK\" \(arguments) -v /x -- perl \(directory)/script; echo $?, fin\"\"ished")
-                    try await terminal.shows("begun")
-                    try await terminal.shows("started as process")
+                    try await terminal.waitForOutput("begun")
+                    try await terminal.waitForOutput("started as process")
                     try await body(terminal, zklock)
-                    try await terminal.shows(", finished")
+                    try await terminal.waitForOutput(", finished")
                     return terminal.text
                 }
             }
@@ -95,7 +95,7 @@ import ZooKeeperLocks
     func handledKeyWhileSteppingDownEndsTheCandidacy(key: String) async throws {
         let text = try await inTerminal("elect", exitingAfter: 2) { terminal, zklock in
             _ = try await zklock.run(["revoke", "/x"])
-            try await terminal.shows("got TERM")
+            try await terminal.waitForOutput("got TERM")
             terminal.type(key)
         }
         #expect(text.contains("4, finished"), "\(text)")
@@ -104,7 +104,7 @@ import ZooKeeperLocks
     @Test func handledCtrlCBeforeALossEndsTheCandidacy() async throws {
         let text = try await inTerminal("elect", exitingAfter: 2) { terminal, zklock in
             terminal.type("\u{3}")
-            try await terminal.shows("got INT")
+            try await terminal.waitForOutput("got INT")
             try await ZooKeeperClient.with(.quiet(zklock.servers)) { client in
                 try await client.delete(try #require(try await client.queue(of: NodePath("/x")).holder).node)
             }

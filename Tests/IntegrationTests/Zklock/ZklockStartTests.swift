@@ -7,7 +7,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// A guardian that is stopped when the lock is acquired, and therefore reads the start request late.
-@Suite(.weighty) struct ZklockStartTests {
+@Suite(.startsServers) struct ZklockStartTests {
     @Test func guardianResumedAfterLeaseExpiryDoesNotStartTheCommand() async throws {
         try await TestServer.with { server in
             let configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
@@ -73,7 +73,7 @@ import ZooKeeperTestKit
     }
 
     /// The deadline in the start request has passed, but later messages extend it.
-    @Test(.allowsForLateness(of: .milliseconds(200))) func guardianResumedWithARenewedLeaseStartsTheCommand()
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func guardianResumedWithARenewedLeaseStartsTheCommand()
         async throws
     {
         try await SharedServer.withRoot { configuration in
@@ -161,7 +161,7 @@ import ZooKeeperTestKit
                 let starts = ended.error.split(separator: "\n").count { $0.contains("started as process") }
                 #expect(starts == (isTerminated ? 0 : 1), "\(ended.error)")
                 #expect(ended.error.contains("elected again") == !isTerminated, "\(ended.error)")
-                try await expectNobodyLeft(at: NodePath("/x"), client)
+                try await expectNoChildren(at: NodePath("/x"), client)
             }
         }
     }

@@ -5,7 +5,7 @@ import ZooKeeper
 import ZooKeeperLocks
 
 /// How a term of `zklock elect` ends, and whether another one follows.
-@Suite(.weighty) struct ZklockTermTests {
+@Suite(.startsServers) struct ZklockTermTests {
     @Test(arguments: [0, 1] as [Int32])
     func commandThatExitsImmediatelyHasOneTerm(status: Int32) async throws {
         try await SharedServer.withRoot { configuration in
@@ -53,12 +53,12 @@ import ZooKeeperLocks
                 try Data(script.utf8).write(to: URL(filePath: "\(directory)/script"))
                 try await PseudoTerminal.with(zklock) { terminal in
                     terminal.enter("\"$ZKLOCK\" elect /x -- perl \(directory)/script")
-                    try await terminal.shows("begun")
+                    try await terminal.waitForOutput("begun")
                     _ = try await zklock.run(["revoke", "/x"])
-                    try await terminal.shows("stepping down")
+                    try await terminal.waitForOutput("stepping down")
                     terminal.type("\u{3}")
                     terminal.enter("echo status $?, fin\"\"ished")
-                    try await terminal.shows(", finished")
+                    try await terminal.waitForOutput(", finished")
                     #expect(terminal.text.contains("status 130, finished"), "\(terminal.text)")
                 }
             }
@@ -73,11 +73,11 @@ import ZooKeeperLocks
                 let script =
                     #"trap "trap \"\" TERM; stty sane && echo ti""dy; exit" TERM; echo be""gun; while :; do sleep 0.02; done"#
                 terminal.enter("\"$ZKLOCK\" elect --kill-after 6s /x -- \(wrapper) bash -c '\(script)'")
-                try await terminal.shows("begun")
+                try await terminal.waitForOutput("begun")
                 try await ZooKeeperClient.with(configuration) { client in
                     try await client.delete(try #require(try await client.queue(of: NodePath("/x")).holder).node)
                 }
-                try await terminal.shows("begun", times: 2)
+                try await terminal.waitForOutput("begun", times: 2)
                 #expect(terminal.text.contains("tidy"), "\(terminal.text)")
             }
         }

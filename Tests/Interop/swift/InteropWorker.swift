@@ -31,7 +31,7 @@ import ZooKeeperLocks
 
     let path: NodePath
     let counter: NodePath
-    let eventLog: Witness
+    let eventLog: EventLog
     /// How long to hold the lock. If `nil`, the worker holds it until it is told to continue.
     let hold: Duration?
     let recipe: Recipe
@@ -47,9 +47,10 @@ import ZooKeeperLocks
     }
 
     private static func start(_ arguments: [String]) async throws {
-        if let command = Errand(arguments) { return try await command.run() }
+        if let command = OneShotCommand(arguments) { return try await command.run() }
         guard arguments.count == 10, let contenders = Int(arguments[5]), let cycles = Int(arguments[6]),
-            let eventLog = Witness(file: arguments[4], name: arguments[1]), let recipe = Recipe(rawValue: arguments[8]),
+            let eventLog = EventLog(file: arguments[4], name: arguments[1]),
+            let recipe = Recipe(rawValue: arguments[8]),
             let naming = ContenderNaming.allCases.first(where: { "\($0)" == arguments[9] })
         else { throw UsageError() }
         let worker = InteropWorker(
@@ -58,7 +59,7 @@ import ZooKeeperLocks
         let configuration = configuration(servers: arguments[2])
         try await ZooKeeperClient.with(configuration) { first in
             try await ZooKeeperClient.with(configuration) { second in
-                await tellAndAwaitOrder("ready")
+                await reportAndWait("ready")
                 try await withThrowingTaskGroup { group in
                     for number in 0..<contenders {
                         group.addTask {
@@ -69,7 +70,7 @@ import ZooKeeperLocks
                 }
                 // Keep the sessions open until the test has inspected the queue, because closing them would delete any
                 // leftover znodes.
-                await tellAndAwaitOrder("done")
+                await reportAndWait("done")
             }
         }
     }
@@ -87,7 +88,7 @@ import ZooKeeperLocks
 
     /// Prints `state` and waits for a line on standard input, or for the end of input. This blocks the main thread,
     /// which has no other work.
-    @MainActor static func tellAndAwaitOrder(_ state: String) {
+    @MainActor static func reportAndWait(_ state: String) {
         print(state, to: STDOUT_FILENO)
         _ = readLine()
     }
@@ -181,7 +182,7 @@ import ZooKeeperLocks
         if let hold {
             try await Task.sleep(for: hold)
         } else {
-            await Self.tellAndAwaitOrder("holding")
+            await Self.reportAndWait("holding")
         }
     }
 }

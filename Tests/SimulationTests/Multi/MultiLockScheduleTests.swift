@@ -24,14 +24,14 @@ extension SimulationTests {
                 setting.singles = random.below(4)
                 setting.rounds = 1 + random.below(3)
                 setting.lag = 1 + random.below(5)
-                setting.givingUp = random.below(4)
-                setting.unwilling = random.chance(20) ? 50 : 0
+                setting.cancellations = random.below(4)
+                setting.tryLockPercent = random.chance(20) ? 50 : 0
                 setting.isPrivate = self == .secretive
                 if [.network, .storm, .secretive].contains(self) { setting.breaks = 1 + random.below(8) }
                 if self == .expiry || self == .storm { setting.expiries = 1 + random.below(4) }
                 if self == .hands || self == .storm {
                     setting.deletions = 1 + random.below(4)
-                    setting.reapings = random.below(3)
+                    setting.pathRemovals = random.below(3)
                 }
                 if self == .alone {
                     setting.clients = 1 + random.below(2)
@@ -39,16 +39,16 @@ extension SimulationTests {
                     setting.singles = random.below(2)
                     setting.paths = 2
                     setting.rounds = 4 + random.below(8)
-                    setting.rest = 95
-                    setting.givingUp = random.below(2)
-                    setting.reapings = random.below(5)
+                    setting.idlePercent = 95
+                    setting.cancellations = random.below(2)
+                    setting.pathRemovals = random.below(5)
                     setting.breaks = random.below(3)
                     setting.deletions = random.below(2)
                 }
                 if self == .alone || random.chance(50) {
-                    var rules = Vacancy.Rules()
-                    rules.patience = random.below(2)
-                    setting.vacancy = rules
+                    var rules = UncontendedFastPath.InjectedBugs()
+                    rules.minimumStreak = random.below(2)
+                    setting.fastPath = rules
                 }
                 return setting
             }
@@ -76,7 +76,7 @@ extension SimulationTests {
                     summary.schedules += 1
                     summary.bodies += world.bodies
                     summary.groupBodies += world.groupBodies
-                    summary.struck += world.struck
+                    summary.struck += world.faultCount
                     summary.grantsWithoutList += world.grantsWithoutList
                     summary.watchesJoined += world.watchesJoined
                     summary.groupGrantsWithoutList += world.groupGrantsWithoutList
@@ -141,7 +141,7 @@ extension SimulationTests {
                 switch self {
                 case .oneIsTakenFirst: setting.takesOneFirst = true
                 case .aPlaceIsTakenAnewAlone:
-                    setting.rules.reentersAlone = true
+                    setting.injectedBugs.reentersOnlyOneQueue = true
                     setting.deletions = 4
                 }
                 return setting
@@ -160,7 +160,7 @@ extension SimulationTests {
             // As a control, run the same schedules without the bug and check all invariants.
             let control = await run(1..<(Budget.isFull ? 2001 : 101)) { seed in
                 var setting = mutation.setting(seed: seed)
-                (setting.takesOneFirst, setting.rules) = (false, .sound)
+                (setting.takesOneFirst, setting.injectedBugs) = (false, .none)
                 setting.kinds = Set(MultiWorld.Violation.Kind.allCases)
                 return setting
             }
@@ -173,10 +173,10 @@ extension SimulationTests {
             @Sendable func setting(ignoresGaps: Bool) -> MultiWorld.Setting {
                 var setting = MultiWorld.Setting()
                 (setting.paths, setting.clients, setting.groups, setting.singles) = (2, 2, 3, 0)
-                (setting.rounds, setting.lag, setting.reapings, setting.rest) = (6, 6, 8, 95)
-                var rules = Vacancy.Rules()
-                (rules.ignoresGaps, rules.patience) = (ignoresGaps, 0)
-                setting.vacancy = rules
+                (setting.rounds, setting.lag, setting.pathRemovals, setting.idlePercent) = (6, 6, 8, 95)
+                var rules = UncontendedFastPath.InjectedBugs()
+                (rules.ignoresSequenceGaps, rules.minimumStreak) = (ignoresGaps, 0)
+                setting.fastPath = rules
                 return setting
             }
             let summary = await run(Budget.seeds ?? 1..<1001) { _ in setting(ignoresGaps: true) }

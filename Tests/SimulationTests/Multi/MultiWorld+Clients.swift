@@ -10,7 +10,7 @@ struct MultiClient {
         var actor: Int?
         var entry = 0
         var queue: Int?
-        var operation: Inquiry
+        var operation: QueueOperation
     }
 
     var session: Int64
@@ -20,36 +20,36 @@ struct MultiClient {
     var leaseIsValid = true
     var isExpired = false
     /// Requests that were sent but have not reached the server.
-    var toServer: [MultiAsk] = []
+    var toServer: [MultiRequest] = []
     /// Responses and events that have not reached the client.
     var toClient: [MultiPacket] = []
     /// Requests for which the client has not received a response, in the order sent.
-    var outstanding: [MultiAsk] = []
+    var outstanding: [MultiRequest] = []
     /// Requests that are waiting for a connection.
-    var parked: [MultiAsk] = []
+    var parked: [MultiRequest] = []
     var watches = ClientWatches<Watcher>()
     /// The paths watched by a `get` request on the current connection.
     var watchedHere: Set<NodePath> = []
-    var followers: [MultiWorld.Follower] = []
+    var watchSharers: [MultiWorld.WatchSharer] = []
     /// Writes sent on a lost connection that the leader may still execute.
-    var stragglers: [MultiAsk] = []
+    var stragglers: [MultiRequest] = []
     var lastZxid: Int64 = 0
     /// The fast-path state of each queue that this client has used without contention.
-    var vacancies: [NodePath: Vacancy] = [:]
+    var fastPaths: [NodePath: UncontendedFastPath] = [:]
 }
 
 extension MultiWorld {
     private func observers(of client: Int) -> [Int] {
-        actors.indices.filter { actors[$0].client == client && actors[$0].entry > 0 && !actors[$0].isOver }
+        actors.indices.filter { actors[$0].client == client && actors[$0].entry > 0 && !actors[$0].hasEnded }
     }
 
-    mutating func submit(_ clientRequest: MultiAsk, _ client: Int) {
+    mutating func submit(_ clientRequest: MultiRequest, _ client: Int) {
         guard clients[client].isConnected else { return clients[client].parked.append(clientRequest) }
         clients[client].outstanding.append(clientRequest)
         clients[client].toServer.append(clientRequest)
     }
 
-    mutating func lose(_ number: Int) {
+    mutating func dropConnection(_ number: Int) {
         note("client \(number) has lost its connection")
         clients[number].isConnected = false
         // Writes that the server has forwarded are already in the log. The others may still reach the leader.
@@ -59,15 +59,15 @@ extension MultiWorld {
         servers[number].pending = []
         servers[number].watches.removeAll(of: clients[number].connection)
         for index in log.indices where log[index].origin == number { log[index].origin = nil }
-        for path in paths { clients[number].vacancies[path]?.disconnected() }
+        for path in paths { clients[number].fastPaths[path]?.disconnected() }
         for actor in observers(of: number) { post(actor, .both(.suspended), of: actors[actor].entry) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
         for clientRequest in failed { fail(clientRequest, .connectionLost, isSent: true) }
-        disappointFollowers(number)
+        failSharedWatches(number)
     }
 
-    private mutating func fail(_ clientRequest: MultiAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
+    private mutating func fail(_ clientRequest: MultiRequest, _ code: ZooKeeperError.Code, isSent: Bool) {
         let failure = RequestFailure(
             code, outcomeIsUnknown: isSent && clientRequest.request.isWrite, wasNeverSent: !isSent)
         let count = actors[clientRequest.actor].paths.count
@@ -112,7 +112,7 @@ extension MultiWorld {
         for clientRequest in old.parked { fail(clientRequest, .sessionExpired, isSent: false) }
     }
 
-    mutating func lapse(_ number: Int) {
+    mutating func expireLease(_ number: Int) {
         clients[number].leaseIsValid = false
         for actor in observers(of: number) where actors[actor].isHolding && !actors[actor].isLost {
             post(actor, .both(.leaseEnded(.leaseExpired)))
@@ -121,7 +121,7 @@ extension MultiWorld {
 
     mutating func deliver(_ number: Int) {
         switch clients[number].toClient.removeFirst() {
-        case .answer(let clientRequest, let result, let zxid):
+        case .response(let clientRequest, let result, let zxid):
             clients[number].outstanding.removeFirst()
             clients[number].lastZxid = max(clients[number].lastZxid, zxid)
             if case .operation(let queue, let operation) = clientRequest.question {
@@ -133,7 +133,7 @@ extension MultiWorld {
                     clients[number].watchedHere.insert(path)
                 }
             }
-            let isFirst = noteVacancies(number, clientRequest, result)
+            let isFirst = updateFastPaths(number, clientRequest, result)
             let session = clients[number].session
             let answer = result.mapError { RequestFailure($0.code, failedOperation: $0.failedOperation) }
             let count = actors[clientRequest.actor].paths.count
@@ -141,13 +141,13 @@ extension MultiWorld {
                 clientRequest.actor,
                 clientRequest.question.post(answer, session: session, count: count, isFirst: isFirst),
                 of: clientRequest.entry)
-            answerFollowers(of: clientRequest, answer.map { _ in }, number)
+            completeSharedWatches(of: clientRequest, answer.map { _ in }, number)
         case .event(let event):
             clients[number].lastZxid = max(clients[number].lastZxid, servers[number].tree.lastZxid)
             clients[number].watchedHere.remove(event.path)
             for watcher in clients[number].watches.take(event) {
                 if case .watchParent(let attempt) = watcher.operation {
-                    clients[number].vacancies[event.path]?.watchIsOver(attempt)
+                    clients[number].fastPaths[event.path]?.recordWatchEnded(attempt)
                 }
                 guard let machineEvent = watcher.operation.event(event.kind), let actor = watcher.actor else {
                     continue

@@ -4,7 +4,7 @@ import ZooKeeper
 @testable import ZooKeeperTestKit
 
 /// One attempt to acquire one or more locks, driven by a production state machine.
-struct MultiActor {
+struct MultiAttempt {
     enum Machine {
         case queue(QueueMachine)
         case multi(MultiLockMachine)
@@ -21,11 +21,11 @@ struct MultiActor {
     /// Whether the attempt has listed the queues.
     var hasListed = false
     var isLost = false
-    var isOver = false
+    var hasEnded = false
     var nodes: [NodePath] = []
     var czxid: Int64 = 0
     var session: Int64 = 0
-    var pauses: [(post: MultiPost, pause: QueueMachine.Pause)] = []
+    var pauses: [(post: MultiEvent, pause: QueueMachine.Pause)] = []
 
     func isOwn(_ name: String) -> Bool { ContenderName.isName(name, of: "a\(number).\(entry)") }
 
@@ -38,7 +38,7 @@ struct MultiActor {
     }
 }
 
-enum MultiPost {
+enum MultiEvent {
     case queue(QueueMachine.Event)
     case multi(MultiLockMachine.Event)
     /// An event that both kinds of machine accept.
@@ -48,13 +48,13 @@ enum MultiPost {
         case enter(uuid: String, isConnected: Bool, isVacant: Bool)
         case connected, suspended, release
         case sessionEnded(ZooKeeperError.Code)
-        case giveUp(QueueMachine.Departure)
+        case giveUp(QueueMachine.ExitReason)
         case leaseEnded(LossReason)
 
         var forQueue: QueueMachine.Event {
             switch self {
             case .enter(let uuid, let isConnected, let isVacant):
-                .enter(uuid: uuid, isConnected: isConnected, isVacant: isVacant)
+                .enter(uuid: uuid, isConnected: isConnected, expectsEmptyQueue: isVacant)
             case .connected: .connected
             case .suspended: .suspended
             case .release: .release
@@ -67,7 +67,7 @@ enum MultiPost {
         var forGroup: MultiLockMachine.Event {
             switch self {
             case .enter(let uuid, let isConnected, let isVacant):
-                .enter(uuid: uuid, isConnected: isConnected, isVacant: isVacant)
+                .enter(uuid: uuid, isConnected: isConnected, expectsEmptyQueue: isVacant)
             case .connected: .connected
             case .suspended: .suspended
             case .release: .release
@@ -96,13 +96,14 @@ extension MultiWorld {
         let stage = contestant.actors.count
         let paths = contestant.stages[stage]
         let isGroup = contestant.paths.count > 1 && !(setting.takesOneFirst && stage == 0)
-        let machine: MultiActor.Machine =
+        let machine: MultiAttempt.Machine =
             isGroup
             ? .multi(
                 MultiLockMachine(
-                    count: paths.count, onlyIfAvailable: contestant.isUnwilling, rules: setting.rules))
+                    count: paths.count, onlyIfAvailable: contestant.onlyIfAvailable, injectedBugs: setting.injectedBugs)
+            )
             : .queue(QueueMachine(onlyIfAvailable: false))
-        let actor = MultiActor(
+        let actor = MultiAttempt(
             number: actors.count, contestant: number, client: contestant.client, paths: paths, machine: machine)
         actors.append(actor)
         contestants[number].actors.append(actor.number)
@@ -114,7 +115,7 @@ extension MultiWorld {
         actors[actor].pauses = []
         let uuid = World.uuid(actor, entry: actors[actor].entry)
         let isConnected = clients[actors[actor].client].isConnected
-        let isVacant = countsOnVacancy(actor)
+        let isVacant = takesFastPath(actor)
         actors[actor].hasListed = false
         post(
             actor, .both(.enter(uuid: uuid, isConnected: isConnected, isVacant: isVacant)), of: actors[actor].entry)
@@ -135,7 +136,7 @@ extension MultiWorld {
 
     // MARK: The driver
 
-    mutating func post(_ actor: Int, _ post: MultiPost?, of entry: Int? = nil) {
+    mutating func post(_ actor: Int, _ post: MultiEvent?, of entry: Int? = nil) {
         guard let post else { return }
         inbox.append((actor, post, entry))
         guard !isBusy else { return }
@@ -148,7 +149,7 @@ extension MultiWorld {
         isBusy = false
     }
 
-    private mutating func handle(_ actor: Int, _ post: MultiPost) {
+    private mutating func handle(_ actor: Int, _ post: MultiEvent) {
         let leaseIsValid = clients[actors[actor].client].leaseIsValid
         let title = actors[actor].title
         switch actors[actor].machine {
@@ -177,17 +178,19 @@ extension MultiWorld {
         }
     }
 
-    private mutating func send(_ actor: Int, _ question: MultiQuestion, first: [Int] = []) {
-        if question.lists { actors[actor].hasListed = true }
-        let leaves = leaving(actor, question, first: first)
+    private mutating func send(_ actor: Int, _ question: MultiOperation, first: [Int] = []) {
+        if question.isListing { actors[actor].hasListed = true }
+        let leaves = recordDeleteSent(actor, question, first: first)
         let one = actors[actor]
         let request = question.request(one.paths, acl: setting.isPrivate ? [.creator] : [.open])
         submit(
-            MultiAsk(actor: actor, entry: one.entry, question: question, request: request, leaves: leaves), one.client)
+            MultiRequest(
+                actor: actor, entry: one.entry, question: question, request: request, releasedPositions: leaves),
+            one.client)
     }
 
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
-        if let operation = Inquiry(action) {
+        if let operation = QueueOperation(action) {
             return join(actor, operation, in: queue) ? () : send(actor, .operation(queue, operation))
         }
         switch action {
@@ -208,9 +211,9 @@ extension MultiWorld {
                     }
                 }
             }
-        case .depart(let departure, _): departed(actor, departure)
+        case .reportExit(let departure, _): departed(actor, departure)
         case .awaitSession: enter(actor)
-        case .leaveBehind(let name, let failure): find(.failure, "a\(actor) leaves \(name) behind: \(failure.code)")
+        case .reportOrphan(let name, let failure): report(.failure, "a\(actor) leaves \(name) behind: \(failure.code)")
         case .end: ended(actor)
         default: break
         }
@@ -221,12 +224,12 @@ extension MultiWorld {
         switch action {
         case .create(let uuid): send(actor, .ofGroup(.create(uuid: uuid)))
         case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
-        case .look: break
-        case .makeParents(let step):
-            for queue in paths.indices { send(actor, .ofGroup(.makeParent(step: step, queue: queue))) }
-        case .identify(let node, let step): send(actor, .ofGroup(.identify(node, step: step)))
+        case .readLayout: break
+        case .createParents(let step):
+            for queue in paths.indices { send(actor, .ofGroup(.createParent(step: step, queue: queue))) }
+        case .readCzxid(let node, let step): send(actor, .ofGroup(.readCzxid(node, step: step)))
         case .flush(let step): send(actor, .ofGroup(.flush(step: step)))
-        case .prove(let nodes, let step): send(actor, .ofGroup(.prove(nodes, step: step)))
+        case .verify(let nodes, let step): send(actor, .ofGroup(.verify(nodes, step: step)))
         case .removeAll(let nodes, let recording, let first):
             send(actor, .ofGroup(.removeAll(nodes, recording: recording)), first: first)
         case .remove(let node): send(actor, .ofGroup(.remove(node)))
@@ -235,11 +238,11 @@ extension MultiWorld {
         case .grant(let nodes, let czxid):
             granted(actor, nodes.map { paths[$0.queue].appending(unchecked: $0.name) }, czxid)
         case .lose: lost(actor)
-        case .depart(let departure, _, _): departed(actor, departure)
+        case .reportExit(let departure, _, _): departed(actor, departure)
         case .awaitSession: enter(actor)
-        case .leaveBehind(let node, let failure): find(.failure, "a\(actor) leaves \(node) behind: \(failure.code)")
+        case .reportOrphan(let node, let failure): report(.failure, "a\(actor) leaves \(node) behind: \(failure.code)")
         case .end: ended(actor)
-        case .tellRevocation: break
+        case .notifyRevocation: break
         }
     }
 
@@ -270,27 +273,27 @@ extension MultiWorld {
         if !contestants[number].isInBody, !contestants[number].isLeaving { leave(number) }
     }
 
-    private mutating func departed(_ actor: Int, _ departure: QueueMachine.Departure) {
+    private mutating func departed(_ actor: Int, _ departure: QueueMachine.ExitReason) {
         if case .failed(let failure, let operation) = departure {
-            find(.failure, "a\(actor) fails: \(failure.code) (\(operation))")
+            report(.failure, "a\(actor) fails: \(failure.code) (\(operation))")
         }
         let number = actors[actor].contestant
         if !contestants[number].isInBody, !contestants[number].isLeaving { leave(number) }
     }
 
     private mutating func ended(_ actor: Int) {
-        actors[actor].isOver = true
+        actors[actor].hasEnded = true
         actors[actor].pauses = []
         let client = clients[actors[actor].client]
         let left = contenders.filter { node in
             ContenderName(String(node.name))?.belongs(to: World.uuid(actor, entry: actors[actor].entry)) == true
                 && tree.nodes[node]?.stat.ephemeralOwner == client.session && !client.isExpired
         }
-        if !left.isEmpty { find(.leftover, "a\(actor) has ended, and \(left) still exist") }
+        if !left.isEmpty { report(.leftover, "a\(actor) has ended, and \(left) still exist") }
         let number = actors[actor].contestant
-        guard contestants[number].actors.allSatisfy({ actors[$0].isOver }) else { return }
+        guard contestants[number].actors.allSatisfy({ actors[$0].hasEnded }) else { return }
         if contestants[number].isInBody, !contestants[number].isLost {
-            find(.failure, "c\(number) ends during its body")
+            report(.failure, "c\(number) ends during its body")
         }
         contestants[number].isInBody = false
         contestants[number].actors = []
@@ -299,22 +302,24 @@ extension MultiWorld {
     // MARK: Invariants
 
     private func hasExternallyDeletedNode(_ actor: Int) -> Bool {
-        actors[actor].nodes.contains { deletedByHand.contains($0) }
+        actors[actor].nodes.contains { deletedExternally.contains($0) }
     }
 
     private mutating func checkGrant(_ actor: Int) {
         let one = actors[actor]
-        guard clients[one.client].leaseIsValid else { return find(.exclusion, "a\(actor) is granted without a lease") }
+        guard clients[one.client].leaseIsValid else {
+            return report(.exclusion, "a\(actor) is granted without a lease")
+        }
         // The contender cannot know yet that its znode was deleted, and will be notified shortly.
         guard !hasExternallyDeletedNode(actor) else { return }
         for (path, node) in zip(one.paths, one.nodes) {
             if tree.nodes[node]?.stat.czxid != one.czxid {
-                find(
+                report(
                     .allOrNothing,
                     "\(one.title) is granted token \(one.czxid), but \(node) does not exist with that czxid")
             }
             if let last = tokens[path], last >= one.czxid {
-                find(.token, "\(one.title) is granted token \(one.czxid) after \(last) on \(path)")
+                report(.token, "\(one.title) is granted token \(one.czxid) after \(last) on \(path)")
             }
             tokens[path] = max(tokens[path] ?? 0, one.czxid)
         }
@@ -333,7 +338,9 @@ extension MultiWorld {
         let own = Set(contestants[number].paths)
         for other in contestants.indices where other != number && holdsValidLease(other) {
             let common = own.intersection(contestants[other].paths)
-            if !common.isEmpty { find(.exclusion, "c\(number) and c\(other) are both in their bodies with \(common)") }
+            if !common.isEmpty {
+                report(.exclusion, "c\(number) and c\(other) are both in their bodies with \(common)")
+            }
         }
     }
 }

@@ -4,7 +4,7 @@ import ZooKeeper
 @testable import ZooKeeperTestKit
 
 /// A write in the leader's log. `origin` is the client whose server sends the response after applying the write.
-struct MultiLogged {
+struct MultiLogEntry {
     var change: LoggedChange
     var origin: Int?
 }
@@ -15,12 +15,12 @@ struct MultiServer {
     /// The number of log entries that the server has applied.
     var applied = 0
     /// Requests that have no response yet, in arrival order. A read waits for the writes ahead of it.
-    var pending: [MultiAsk] = []
+    var pending: [MultiRequest] = []
     var watches = ServerWatches()
 }
 
 enum MultiPacket {
-    case answer(MultiAsk, Result<Reply, Refusal>, zxid: Int64)
+    case response(MultiRequest, Result<Reply, TransportError>, zxid: Int64)
     case event(WatchEvent)
 }
 
@@ -32,15 +32,15 @@ extension MultiWorld {
         let change = tree.prepare(request, session: session, identities: identities)
         let logged = LoggedChange(zxid: zxid, time: 0, session: session, change: change)
         _ = tree.apply(logged)
-        log.append(MultiLogged(change: logged, origin: origin))
+        log.append(MultiLogEntry(change: logged, origin: origin))
     }
 
-    private mutating func commit(_ clientRequest: MultiAsk, of client: Int, origin: Int?) {
+    private mutating func commit(_ clientRequest: MultiRequest, of client: Int, origin: Int?) {
         guard !clients[client].isExpired else {
             zxid += 1
-            let refusal = TreeChange.refusal(.server(.sessionExpired))
+            let refusal = TreeChange.rejection(.server(.sessionExpired))
             log.append(
-                MultiLogged(change: LoggedChange(zxid: zxid, time: 0, session: 0, change: refusal), origin: origin))
+                MultiLogEntry(change: LoggedChange(zxid: zxid, time: 0, session: 0, change: refusal), origin: origin))
             return
         }
         write(
@@ -50,7 +50,7 @@ extension MultiWorld {
     /// Each client authenticates with a different identity.
     private func identities(of client: Int) -> [Identity] { [Identity(scheme: "digest", id: "\(client)")] }
 
-    mutating func straggle(_ client: Int) {
+    mutating func commitDelayedWrite(_ client: Int) {
         let clientRequest = clients[client].stragglers.removeFirst()
         commit(clientRequest, of: client, origin: nil)
     }
@@ -87,11 +87,11 @@ extension MultiWorld {
             }
         }
         if case .closeSession = logged.change.change, logged.change.session == clients[client].session {
-            return clients[client].isConnected ? lose(client) : ()
+            return clients[client].isConnected ? dropConnection(client) : ()
         }
         guard logged.origin == client, clients[client].isConnected else { return }
         let clientRequest = servers[client].pending.removeFirst()
-        clients[client].toClient.append(.answer(clientRequest, result, zxid: logged.change.zxid))
+        clients[client].toClient.append(.response(clientRequest, result, zxid: logged.change.zxid))
         respondToReads(client)
     }
 
@@ -109,7 +109,7 @@ extension MultiWorld {
             let isFound = if case .success = result { true } else { false }
             servers[client].watches.add(clientRequest.request, for: clients[client].connection, found: isFound)
             let zxid = servers[client].tree.lastZxid
-            clients[client].toClient.append(.answer(clientRequest, result, zxid: zxid))
+            clients[client].toClient.append(.response(clientRequest, result, zxid: zxid))
         }
     }
 }

@@ -19,24 +19,24 @@ struct MultiWorld {
         var groups = 3
         var singles = 2
         /// The percentage of steps in which idle contenders are prevented from starting a new round.
-        var rest = 0
+        var idlePercent = 0
         /// The number of acquisition rounds per contender.
         var rounds = 2
         var breaks = 0
         var expiries = 0
-        var givingUp = 0
+        var cancellations = 0
         var deletions = 0
-        var reapings = 0
+        var pathRemovals = 0
         /// The maximum number of writes by which a server can lag behind the leader.
         var lag = 3
         /// The percentage of multi-lock contenders that acquire their locks only if all are available.
-        var unwilling = 0
+        var tryLockPercent = 0
         /// Whether contender znodes are readable only by the client that created them.
         var isPrivate = false
         /// If set, clients skip listing the queues that they know to be uncontended.
-        var vacancy: Vacancy.Rules?
+        var fastPath: UncontendedFastPath.InjectedBugs?
         /// Injected bugs that break deadlock freedom.
-        var rules = MultiLockRules.sound
+        var injectedBugs = InjectedMultiLockBugs.none
         var takesOneFirst = false
         var kinds = Set(Violation.Kind.allCases)
     }
@@ -67,23 +67,23 @@ struct MultiWorld {
         var isInBody = false
         var isLost = false
         var isLeaving = false
-        var isUnwilling = false
+        var onlyIfAvailable = false
     }
 
     let setting: Setting
     var random: SplitMix
     let paths: [NodePath]
     var tree = DataTree()
-    var log: [MultiLogged] = []
+    var log: [MultiLogEntry] = []
     var zxid: Int64 = 0
     var servers: [MultiServer]
     var clients: [MultiClient]
     var contestants: [Contestant] = []
-    var actors: [MultiActor] = []
-    var inbox: [(actor: Int, post: MultiPost, entry: Int?)] = []
+    var actors: [MultiAttempt] = []
+    var inbox: [(actor: Int, post: MultiEvent, entry: Int?)] = []
     var isBusy = false
     var budget: Setting
-    var deletedByHand: Set<NodePath> = []
+    var deletedExternally: Set<NodePath> = []
     var tokens: [NodePath: Int64] = [:]
     var bodies = 0
     var groupBodies = 0
@@ -93,7 +93,7 @@ struct MultiWorld {
     var watchesJoined = 0
     var groupGrantsWithoutList = 0
     /// The number of faults injected.
-    var struck = 0
+    var faultCount = 0
     var violation: Violation?
     var lastConnection = 0
     /// The trace, which is recorded only when a run is replayed.
@@ -111,7 +111,7 @@ struct MultiWorld {
             let isGroup = number < setting.groups
             var contestant = Contestant(client: random.below(setting.clients), paths: [], rounds: setting.rounds)
             contestant.paths = isGroup ? randomPaths() : [paths[random.below(paths.count)]]
-            contestant.isUnwilling = isGroup && random.chance(setting.unwilling)
+            contestant.onlyIfAvailable = isGroup && random.chance(setting.tryLockPercent)
             contestants.append(contestant)
         }
         // Create about half of the lock paths in advance. Contenders must create the others.
@@ -138,17 +138,17 @@ struct MultiWorld {
             let faults = random.chance(2) ? faults : []
             guard let step = random.element(of: faults.isEmpty ? steps : faults) else { break }
             take(step)
-            if !faults.isEmpty { struck += 1 }
+            if !faults.isEmpty { faultCount += 1 }
             left -= 1
             guard left == 0 else { continue }
             let unfinished = unfinished
-            find(.deadlock, "not finished after 60,000 steps: \(unfinished)")
+            report(.deadlock, "not finished after 60,000 steps: \(unfinished)")
         }
         guard violation == nil else { return }
         let unfinished = unfinished
-        if !unfinished.isEmpty { return find(.deadlock, unfinished) }
+        if !unfinished.isEmpty { return report(.deadlock, unfinished) }
         let nodes = contenders
-        if !nodes.isEmpty { find(.leftover, "znodes left behind: \(nodes)") }
+        if !nodes.isEmpty { report(.leftover, "znodes left behind: \(nodes)") }
     }
 
     /// All contender znodes in the leader's tree.
@@ -169,7 +169,7 @@ struct MultiWorld {
     private var candidateSteps: [Step] {
         mutating get {
             let steps = steps
-            guard setting.rest > 0, random.chance(setting.rest) else { return steps }
+            guard setting.idlePercent > 0, random.chance(setting.idlePercent) else { return steps }
             let others = steps.filter { if case .enter = $0 { false } else { true } }
             return others.isEmpty ? steps : others
         }
@@ -181,10 +181,10 @@ struct MultiWorld {
             if contestant.actors.isEmpty, contestant.rounds > 0 { steps.append(.enter(number)) }
             if contestant.isInBody { steps.append(.endBody(number)) }
         }
-        for (number, actor) in actors.enumerated() where !actor.isOver {
+        for (number, actor) in actors.enumerated() where !actor.hasEnded {
             for (index, pause) in actor.pauses.enumerated() {
                 // This pause is long enough to outlast any writes still in flight from a lost connection.
-                if pause.pause == .untilStragglersAreGone, !clients[actor.client].stragglers.isEmpty { continue }
+                if pause.pause == .untilStaleRequestsExpire, !clients[actor.client].stragglers.isEmpty { continue }
                 steps.append(.pause(number, index))
             }
         }
@@ -209,14 +209,14 @@ struct MultiWorld {
             if budget.expiries > 0, client.leaseIsValid, !client.isExpired { steps.append(.lapse(number)) }
             if !client.leaseIsValid, !client.isExpired, mayWrite { steps.append(.expire(number)) }
         }
-        if budget.givingUp > 0 {
+        if budget.cancellations > 0 {
             for (number, contestant) in contestants.enumerated()
             where !contestant.actors.isEmpty && !contestant.isInBody && !contestant.isLeaving {
                 steps.append(.giveUp(number))
             }
         }
         if budget.deletions > 0, mayWrite { steps += contenders.map { .delete($0) } }
-        if budget.reapings > 0, mayWrite {
+        if budget.pathRemovals > 0, mayWrite {
             steps += paths.filter { tree.nodes[$0]?.children.isEmpty == true }.map { .reap($0) }
         }
         return steps
@@ -233,33 +233,33 @@ struct MultiWorld {
         case .serve(let number): serve(number)
         case .apply(let number): apply(number)
         case .deliver(let number): deliver(number)
-        case .straggle(let number): straggle(number)
+        case .straggle(let number): commitDelayedWrite(number)
         case .reconnect(let number): reconnect(number)
         case .renew(let number): clients[number].leaseIsValid = true
         case .cut(let number):
             budget.breaks -= 1
-            lose(number)
+            dropConnection(number)
         case .lapse(let number):
             budget.expiries -= 1
-            lapse(number)
+            expireLease(number)
         case .expire(let number):
             clients[number].isExpired = true
             write(.closeSession, session: clients[number].session, origin: nil)
         case .giveUp(let number):
-            budget.givingUp -= 1
+            budget.cancellations -= 1
             leave(number)
         case .delete(let node):
             budget.deletions -= 1
-            deletedByHand.insert(node)
+            deletedExternally.insert(node)
             write(.delete(node, version: nil), session: 0, origin: nil)
         case .reap(let path):
-            budget.reapings -= 1
+            budget.pathRemovals -= 1
             write(.delete(path, version: nil), session: 0, origin: nil)
         }
         trim()
     }
 
-    mutating func find(_ kind: Violation.Kind, _ text: @autoclosure () -> String) {
+    mutating func report(_ kind: Violation.Kind, _ text: @autoclosure () -> String) {
         guard violation == nil, setting.kinds.contains(kind) else { return }
         violation = Violation(kind: kind, text: text())
     }

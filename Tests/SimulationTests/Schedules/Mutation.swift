@@ -29,35 +29,35 @@ enum Mutation: String, CaseIterable, Sendable {
     case watchJoinedTooEarly
     case silenceTakenForNoNews
 
-    var rules: Rules {
-        var rules = Rules()
+    var injectedBugs: SimulationBugs {
+        var rules = SimulationBugs()
         switch self {
-        case .confirmedLeaseFromOneWrite: rules.lease.confirmsByTwoProofs = false
-        case .replyTimeInsteadOfStart: rules.lease.countsFromTheStart = false
-        case .readsAsProof: rules.lease.provesByWritesOnly = false
-        case .noRelayAllowance: rules.lease.allowsForRelay = false
+        case .confirmedLeaseFromOneWrite: rules.lease.isSingleWriteBugDisabled = false
+        case .replyTimeInsteadOfStart: rules.lease.isResponseTimeBugDisabled = false
+        case .readsAsProof: rules.lease.isReadAsWriteBugDisabled = false
+        case .noRelayAllowance: rules.lease.isInstantRelayBugDisabled = false
         case .grantOnAnyDeletionOfThePredecessor: rules.queue.grantsOnAnyDeletion = true
-        case .grantFromBeforeTheReconnect: rules.queue.keepsArmsAcrossConnections = true
+        case .grantFromBeforeTheReconnect: rules.queue.trustsWatchesOfOldConnections = true
         case .adoptTheOldSessionsNode:
             rules.queue.adoptsNodesOfOldSessions = true
             rules.reusesUUID = true
         case .syncAsRecoveryFlush: rules.syncsForFlush = true
-        case .stringOrderAtTheWrap: rules.queue.ordersByText = true
-        case .cleanUpDroppedOnCancellation: rules.queue.forgetsCleanUp = true
+        case .stringOrderAtTheWrap: rules.queue.sortsSequenceNumbersAsText = true
+        case .cleanUpDroppedOnCancellation: rules.queue.skipsCleanup = true
         case .dataChangeGrants: rules.queue.grantsOnAnyEvent = true
-        case .releaseRecordOfANonHead: rules.queue.recordsWhenGivingUp = true
-        case .newUUIDOnRetry: rules.queue.usesNewUUIDOnRetry = true
+        case .releaseRecordOfANonHead: rules.queue.recordsWaiterAsLastHead = true
+        case .newUUIDOnRetry: rules.queue.changesUUIDOnRetry = true
         case .ownNodeNotChecked: rules.queue.ignoresOwnNode = true
-        case .readerIgnoresAWriterAhead: rules.queue.readsPastWriters = true
+        case .readerIgnoresAWriterAhead: rules.queue.letsReadersOvertakeWriters = true
         case .downgradeInTwoSteps: rules.downgradesInTwoSteps = true
-        case .headWatchesOneHolder: rules.queue.watchesOneHolder = true
-        case .pokeOmitted: rules.queue.forgetsPoke = true
-        case .vacancyOfAnotherParent: rules.vacancy.trustsAnyParent = true
-        case .vacancyWithGaps: rules.vacancy.ignoresGaps = true
-        case .vacancyBehindOtherReaders: rules.queue.takesHoldersForFirst = true
-        case .vacancyFromBeforeTheReconnect: rules.vacancy.outlivesConnections = true
+        case .headWatchesOneHolder: rules.queue.watchesOnlyLastHolder = true
+        case .pokeOmitted: rules.queue.skipsTouch = true
+        case .vacancyOfAnotherParent: rules.fastPath.trustsRecreatedParent = true
+        case .vacancyWithGaps: rules.fastPath.ignoresSequenceGaps = true
+        case .vacancyBehindOtherReaders: rules.queue.assumesEveryHolderIsFirst = true
+        case .vacancyFromBeforeTheReconnect: rules.fastPath.trustsStaleWatch = true
         case .watchJoinedTooEarly: rules.joinsWatchesTooEarly = true
-        case .silenceTakenForNoNews: rules.queue.trustsSilence = true
+        case .silenceTakenForNoNews: rules.queue.treatsUnreadableNodeAsWatched = true
         }
         return rules
     }
@@ -70,7 +70,7 @@ enum Mutation: String, CaseIterable, Sendable {
         case .confirmedLeaseFromOneWrite:
             setting = .leases(seed: seed)
             setting.confirmed = true
-            setting.chatter = 40
+            setting.backgroundRequestInterval = 40
             setting.pingLateness = 0...setting.timeout * 3 / 10
         case .replyTimeInsteadOfStart:
             setting = .leases(seed: seed)
@@ -78,28 +78,28 @@ enum Mutation: String, CaseIterable, Sendable {
             // the session is alive. The tick must be known, because otherwise the allowances are larger and cover
             // response delays of up to T/3.
             setting.tickIsKnown = true
-            setting.answerLatency = setting.timeout * 7 / 20
-            setting.chatter = 40
-            setting.chatterWrites = 3
+            setting.responseLatency = setting.timeout * 7 / 20
+            setting.backgroundRequestInterval = 40
+            setting.backgroundWriteRatio = 3
         case .readsAsProof:
             setting = .leases(seed: seed)
         case .noRelayAllowance:
             setting = .leases(seed: seed)
-            setting.chatter = 40
+            setting.backgroundRequestInterval = 40
             setting.pingLateness = 0...setting.timeout / 5
         case .grantOnAnyDeletionOfThePredecessor, .cleanUpDroppedOnCancellation:
-            setting.impatient = 60
-            setting.patience = 1500
+            setting.timeoutPercent = 60
+            setting.meanWaitTimeout = 1500
         case .watchJoinedTooEarly:
             setting.clients = 2
-            setting.impatient = 60
-            setting.patience = 1500
+            setting.timeoutPercent = 60
+            setting.meanWaitTimeout = 1500
         case .grantFromBeforeTheReconnect:
             setting.breaks = 60
             setting.reconnectDelay = setting.timeout / 3
             setting.deletions = 150
-            setting.hold = 150
-            setting.arrival = 2000
+            setting.meanHoldTime = 150
+            setting.meanArrivalTime = 2000
             setting.contenders = 20
             setting.clients = 20
         case .adoptTheOldSessionsNode:
@@ -107,21 +107,21 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.abandonments = 800
         case .syncAsRecoveryFlush:
             setting.contenders = 10
-            setting.arrival = 8000
+            setting.meanArrivalTime = 8000
             setting.depositions = 1200
             setting.partitionLength = 3000
             setting.breaks = 40
             setting.reconnectDelay = 20
-            setting.impatient = 100
-            setting.patience = 150
+            setting.timeoutPercent = 100
+            setting.meanWaitTimeout = 150
             setting.clientDelay = 1...30
             setting.memberDelay = 1...4
         case .silenceTakenForNoNews: setting.privateClients = setting.clients
         case .stringOrderAtTheWrap: setting.firstSequence = -4
-        case .dataChangeGrants: setting.scribbles = 300
+        case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
-            setting.impatient = 60
-            setting.patience = 2500
+            setting.timeoutPercent = 60
+            setting.meanWaitTimeout = 2500
             setting.contenders = 12
             setting.clients = 12
         case .newUUIDOnRetry: setting.breaks = 200
@@ -131,30 +131,30 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.clients = 6
         case .readerIgnoresAWriterAhead, .downgradeInTwoSteps:
             setting.recipe = .readWrite(writers: 50, downgrades: 60)
-            setting.hold = 300
-            setting.latestGrant = 2000
+            setting.meanHoldTime = 300
+            setting.maxGrantDelay = 2000
         case .headWatchesOneHolder, .pokeOmitted:
             // Use long bodies so that a waiter that waits for one holder too many is detected.
             setting.recipe = .semaphore(permits: 3, most: 1)
-            setting.hold = 4000
-            setting.latestGrant = 2000
-            setting.impatient = 0
+            setting.meanHoldTime = 4000
+            setting.maxGrantDelay = 2000
+            setting.timeoutPercent = 0
         case .vacancyOfAnotherParent:
             // Delay the watch events for the lock path.
-            setting = .alone(reapings: 5)
+            setting = .uncontended(pathRemovals: 5)
             setting.freezes = 200
             setting.freezeLength = 600
-            setting.hold = 150
+            setting.meanHoldTime = 150
             setting.clientDelay = 1...5
             setting.memberDelay = 1...5
-            setting.rest = 600
-        case .vacancyWithGaps: setting = .alone()
+            setting.meanIdleTime = 600
+        case .vacancyWithGaps: setting = .uncontended()
         case .vacancyBehindOtherReaders:
-            setting = .alone()
-            setting.rest = nil
+            setting = .uncontended()
+            setting.meanIdleTime = nil
             setting.recipe = .readWrite(writers: 30, downgrades: 0)
         case .vacancyFromBeforeTheReconnect:
-            setting = .alone(reapings: 5)
+            setting = .uncontended(pathRemovals: 5)
             setting.breaks = 100
             setting.reconnectDelay = 300
         }
@@ -183,15 +183,15 @@ enum Mutation: String, CaseIterable, Sendable {
 
 extension Setting {
     /// Two clients that acquire the lock repeatedly, usually without contention.
-    static func alone(reapings: Int64? = nil) -> Setting {
+    static func uncontended(pathRemovals: Int64? = nil) -> Setting {
         var setting = Setting()
         setting.clients = 2
         setting.contenders = 40
-        setting.hold = 10
-        setting.rest = 1000
-        setting.impatient = 0
-        setting.vacancyPatience = 0
-        setting.reapings = reapings
+        setting.meanHoldTime = 10
+        setting.meanIdleTime = 1000
+        setting.timeoutPercent = 0
+        setting.fastPathThreshold = 0
+        setting.pathRemovals = pathRemovals
         return setting
     }
 
@@ -199,7 +199,7 @@ extension Setting {
     /// partitioned. Fast messages and short ticks ensure that nothing masks the injected delays.
     static func leases(seed: UInt64) -> Setting {
         var setting = Setting()
-        setting.excusesStalls = false
+        setting.toleratesStalls = false
         setting.tick = 250
         setting.syncLimit = 20
         setting.contenders = 16
@@ -207,10 +207,10 @@ extension Setting {
         setting.length = 16_000
         setting.clientDelay = 1...4
         setting.memberDelay = 1...4
-        setting.arrival = 9000
-        setting.hold = 1500
-        setting.impatient = 0
-        setting.unwilling = 0
+        setting.meanArrivalTime = 9000
+        setting.meanHoldTime = 1500
+        setting.timeoutPercent = 0
+        setting.tryLockPercent = 0
         setting.partitions = 1500
         setting.partitionLength = 3000
         setting.shortestPartition = setting.syncLimit * setting.tick + 1000

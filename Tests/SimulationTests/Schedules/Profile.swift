@@ -33,8 +33,8 @@ enum Profile: String, CaseIterable, Sendable {
         setting.contenders = 3 + random.below(random.chance(10) ? 48 : 8)
         setting.clients = max(2, setting.contenders - random.below(3))
         setting.timeout = setting.tick * Int64(4 + random.below(4))
-        setting.arrival = random.chance(50) ? 500 : 4000
-        setting.hold = random.chance(50) ? 100 : 1000
+        setting.meanArrivalTime = random.chance(50) ? 500 : 4000
+        setting.meanHoldTime = random.chance(50) ? 100 : 1000
         if random.chance(30) { setting.memberDelay = 1...100 }
         if random.chance(30) { setting.clientDelay = 1...100 }
         let often = random.chance(50)
@@ -42,8 +42,8 @@ enum Profile: String, CaseIterable, Sendable {
         case .crowd:
             setting.contenders = 20 + random.below(31)
             setting.clients = setting.contenders
-            setting.hold = 100
-            setting.impatient = 40
+            setting.meanHoldTime = 100
+            setting.timeoutPercent = 40
         case .network:
             setting.breaks = often ? 400 : 2000
             setting.freezes = 3000
@@ -68,8 +68,8 @@ enum Profile: String, CaseIterable, Sendable {
             setting.freezes = 8000
         case .hands:
             setting.deletions = 600
-            setting.scribbles = 600
-            setting.reapings = 500
+            setting.externalWrites = 600
+            setting.pathRemovals = 500
             if often { setting.breaks = 1500 }
         case .wrap:
             setting.firstSequence = -4
@@ -91,17 +91,17 @@ enum Profile: String, CaseIterable, Sendable {
             if random.chance(30) { setting.recipe = .readWrite(writers: 20 + random.below(60), downgrades: 40) }
             if random.chance(30) { setting.recipe = .semaphore(permits: 1 + random.below(3), most: 1) }
             setting.addFaults(&random)
-            if random.chance(30) { setting.impatient = 60 }
+            if random.chance(30) { setting.timeoutPercent = 60 }
         case .alone:
             setting.clients = 2 + random.below(2)
             setting.contenders = setting.clients * (6 + random.below(10))
-            setting.hold = random.chance(50) ? 5 : 100
-            setting.rest = random.chance(50) ? 300 : 2000
-            setting.vacancyPatience = random.below(3)
+            setting.meanHoldTime = random.chance(50) ? 5 : 100
+            setting.meanIdleTime = random.chance(50) ? 300 : 2000
+            setting.fastPathThreshold = random.below(3)
             if random.chance(40) { setting.recipe = .readWrite(writers: 50, downgrades: 40) }
-            if random.chance(60) { setting.reapings = random.chance(50) ? 20 : 300 }
+            if random.chance(60) { setting.pathRemovals = random.chance(50) ? 20 : 300 }
             if random.chance(30) { setting.deletions = 600 }
-            if random.chance(20) { setting.scribbles = 600 }
+            if random.chance(20) { setting.externalWrites = 600 }
             if often { setting.breaks = 1000 }
             if random.chance(20) { setting.freezes = 3000 }
             if random.chance(20) { setting.abandonments = 3000 }
@@ -118,13 +118,13 @@ extension Setting {
     /// prompt.
     fileprivate mutating func addFaults(_ random: inout SplitMix) {
         if random.chance(33) {
-            latestGrant = 2000
+            maxGrantDelay = 2000
             return
         }
         breaks = 1500
         freezes = 6000
         if random.chance(50) { deletions = 3000 }
-        if random.chance(50) { reapings = 2000 }
+        if random.chance(50) { pathRemovals = 2000 }
         if random.chance(50) {
             partitions = 12_000
             elections = 20_000

@@ -25,13 +25,13 @@ struct Setting: Hashable, Sendable {
     var clientDelay: ClosedRange<Int64> = 1...20
     /// The latency of each response to a client. Many responses can be in flight at a time. If `nil`, responses have
     /// the same delay as requests.
-    var answerLatency: Int64?
+    var responseLatency: Int64?
     var memberDelay: ClosedRange<Int64> = 1...20
     /// The maximum delay before a client reconnects. If `nil`, it is 1/20 of the session timeout.
     var reconnectDelay: Int64?
     /// The mean interval between a client's unrelated requests. One in `backgroundWriteRatio` of them is a write.
-    var chatter: Int64?
-    var chatterWrites = 8
+    var backgroundRequestInterval: Int64?
+    var backgroundWriteRatio = 8
     /// The extra delay of the leader's pings.
     var pingLateness: ClosedRange<Int64> = 0...0
     /// The delay between a ping and the follower's report of its active sessions to the leader.
@@ -42,19 +42,19 @@ struct Setting: Hashable, Sendable {
     /// Whether the lock is granted only under a lease that two quorum writes have confirmed.
     var confirmed = false
 
-    var arrival: Int64 = 1000
+    var meanArrivalTime: Int64 = 1000
     /// If set, the contenders of a client start one after another, usually immediately and otherwise after a pause with
     /// this mean. If `nil`, they start independently.
-    var rest: Int64?
+    var meanIdleTime: Int64?
     /// The number of consecutive uncontended acquisitions before a client uses the fast path. If `nil`, the production
     /// default applies.
-    var vacancyPatience: Int?
-    var hold: Int64 = 600
+    var fastPathThreshold: Int?
+    var meanHoldTime: Int64 = 600
     /// The percentage of callers that wait only for a limited time.
-    var impatient = 25
+    var timeoutPercent = 25
     /// The percentage of callers that do not wait at all.
-    var unwilling = 8
-    var patience: Int64 = 3000
+    var tryLockPercent = 8
+    var meanWaitTimeout: Int64 = 3000
 
     /// The percentage of requests that the server rejects as throttled.
     var throttled = 0
@@ -68,7 +68,7 @@ struct Setting: Hashable, Sendable {
     var partitions: Int64?
     /// Whether to tolerate a provisional lease that outlasts its session after a stall, a case that its guarantee
     /// excludes.
-    var excusesStalls = true
+    var toleratesStalls = true
     var partitionLength: Int64 = 6000
     /// The minimum length of a partition. A partition shorter than the sync limit heals before any member leaves the
     /// quorum, and is called a stall.
@@ -82,16 +82,16 @@ struct Setting: Hashable, Sendable {
     /// A client treats its session as expired while the session is still alive.
     var abandonments: Int64?
     /// An external client overwrites the data of a contender's znode.
-    var scribbles: Int64?
+    var externalWrites: Int64?
     /// An external client deletes a contender's znode.
     var deletions: Int64?
     /// The lock's path is removed whenever it is empty.
-    var reapings: Int64?
+    var pathRemovals: Int64?
     /// The recipe that the contenders use.
     var recipe = Recipe.mutex
     /// The maximum delay before an eligible waiter is granted the lock, for schedules without faults. `nil` disables
     /// the check.
-    var latestGrant: Int64?
+    var maxGrantDelay: Int64?
     /// The sequence number of the first contender.
     var firstSequence: Int32 = 0
 }

@@ -4,7 +4,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// A simulated contender: the production state machine plus the state of its driver and its caller.
-struct Contestant {
+struct SimulatedContender {
     let number: Int
     let client: Int
     var machine: QueueMachine
@@ -16,27 +16,27 @@ struct Contestant {
     var isObserving = false
     var hasArrived = false
     /// Whether the contender has arrived or is scheduled to arrive.
-    var isCalled = false
+    var isScheduled = false
     var isAwaitingSession = false
     /// Whether the contender has listed the queue.
     var hasListed = false
-    var own: QueueMachine.Own?
+    var own: QueueMachine.OwnNode?
     /// The session in which the lock was granted.
     var session: Int64 = 0
     var isInBody = false
     var isLost = false
     var hasEndedBody = false
     /// The exit reason that the machine has reported, if any.
-    var departure: QueueMachine.Departure?
-    var isOver = false
+    var departure: QueueMachine.ExitReason?
+    var hasEnded = false
 
     /// Whether the contender will downgrade to a read lock.
     var downgrades = false
 
-    init(number: Int, client: Int, onlyIfAvailable: Bool, policy: QueuePolicy, rules: QueueRules) {
+    init(number: Int, client: Int, onlyIfAvailable: Bool, policy: QueuePolicy, rules: InjectedBugs) {
         self.number = number
         self.client = client
-        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, policy: policy, rules: rules)
+        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, policy: policy, injectedBugs: rules)
     }
 }
 
@@ -45,29 +45,29 @@ extension World {
 
     mutating func arrive(_ number: Int) {
         contenders[number].hasArrived = true
-        if random.chance(setting.impatient) {
-            agenda.add(.giveUp(contender: number), at: now + random.waiting(mean: setting.patience))
+        if random.chance(setting.timeoutPercent) {
+            eventQueue.add(.giveUp(contender: number), at: now + random.waiting(mean: setting.meanWaitTimeout))
         }
         enter(number)
     }
 
     /// Schedules the client's next contender, if its contenders run one after another.
     private mutating func scheduleNextContender(after number: Int) {
-        guard let rest = setting.rest,
+        guard let rest = setting.meanIdleTime,
             let next = contenders.indices.first(where: {
-                contenders[$0].client == contenders[number].client && !contenders[$0].isCalled
+                contenders[$0].client == contenders[number].client && !contenders[$0].isScheduled
             })
         else { return }
-        contenders[next].isCalled = true
+        contenders[next].isScheduled = true
         // Most start immediately, while the previous contender is still leaving.
-        agenda.add(.arrive(contender: next), at: now + (random.chance(60) ? 0 : random.waiting(mean: rest)))
+        eventQueue.add(.arrive(contender: next), at: now + (random.chance(60) ? 0 : random.waiting(mean: rest)))
     }
 
     mutating func giveUp(_ number: Int) {
-        let reason: QueueMachine.Departure = random.chance(50) ? .timedOut : .cancelled
+        let reason: QueueMachine.ExitReason = random.chance(50) ? .timedOut : .cancelled
         note("c\(number) gives up: \(reason)")
         post(number, .giveUp(reason))
-        agenda.add(.patienceEnded(contender: number), at: now + 1000)
+        eventQueue.add(.cleanupTimedOut(contender: number), at: now + 1000)
     }
 
     mutating func downgrade(_ number: Int) {
@@ -83,7 +83,7 @@ extension World {
         contenders[number].hasEndedBody = true
         post(number, .release)
         scheduleNextContender(after: number)
-        agenda.add(.patienceEnded(contender: number), at: now + 1000)
+        eventQueue.add(.cleanupTimedOut(contender: number), at: now + 1000)
     }
 
     // MARK: The lease
@@ -117,12 +117,12 @@ extension World {
         contenders[number].own = nil
         contenders[number].isObserving = true
         contenders[number].isAwaitingSession = false
-        let uuid = Self.uuid(number, entry: rules.reusesUUID ? 1 : contenders[number].entry)
+        let uuid = Self.uuid(number, entry: injectedBugs.reusesUUID ? 1 : contenders[number].entry)
         contenders[number].uuids.append(uuid)
         contenders[number].hasListed = false
-        let isVacant = clients[client].vacancy.countOnIt()
+        let isVacant = clients[client].fastPath.useIfAvailable()
         post(
-            number, .enter(uuid: uuid, isConnected: clients[client].link.isConnected, isVacant: isVacant),
+            number, .enter(uuid: uuid, isConnected: clients[client].link.isConnected, expectsEmptyQueue: isVacant),
             of: contenders[number].entry)
     }
 
@@ -143,22 +143,22 @@ extension World {
 
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
-        judgeAction(number, action)
+        checkAction(number, action)
         let client = contenders[number].client
         let entry = contenders[number].entry
-        if let operation = Inquiry(action) {
-            if operation.lists { contenders[number].hasListed = true }
+        if let operation = QueueOperation(action) {
+            if operation.isListing { contenders[number].hasListed = true }
             if join(number, operation) { return }
             let request =
-                if case .ofMachine(.flush) = operation, rules.syncsForFlush { ServerRequest.sync } else {
+                if case .ofMachine(.flush) = operation, injectedBugs.syncsForFlush { ServerRequest.sync } else {
                     operation.request(
                         on: Self.path, contenders[number].machine.policy, acl: clients[client].acl)
                 }
-            if case .ofMachine(.replace(let name, _)) = operation, rules.downgradesInTwoSteps {
+            if case .ofMachine(.replace(let name, _)) = operation, injectedBugs.downgradesInTwoSteps {
                 let delete = ServerRequest.delete(Self.path.appending(unchecked: name), version: nil)
                 return submit(delete, for: .contender(number, entry: entry, operation), client)
             }
-            let leaves = leaving(client, number, operation)
+            let leaves = recordDeleteSent(client, number, operation)
             return submit(request, for: .contender(number, entry: entry, operation), client, leaves: leaves)
         }
         switch action {
@@ -166,16 +166,16 @@ extension World {
             contenders[number].own = own
             contenders[number].isInBody = true
             contenders[number].session = clients[client].session
-            agenda.add(.bodyEnds(contender: number), at: now + random.waiting(mean: setting.hold))
+            eventQueue.add(.bodyEnds(contender: number), at: now + random.waiting(mean: setting.meanHoldTime))
             if contenders[number].downgrades {
-                agenda.add(.downgrade(contender: number), at: now + random.waiting(mean: setting.hold / 3))
+                eventQueue.add(.downgrade(contender: number), at: now + random.waiting(mean: setting.meanHoldTime / 3))
             }
-        case .tellDowngrade(.success(let own)):
+        case .notifyDowngrade(.success(let own)):
             contenders[number].own = own
         case .lose:
             // The body is cancelled. It ends when it notices the cancellation, which releases the lock.
             contenders[number].isLost = true
-            agenda.add(.bodyEnds(contender: number), at: now + random.within(0...stopMargin / 2))
+            eventQueue.add(.bodyEnds(contender: number), at: now + random.within(0...stopMargin / 2))
         case .yield(let own):
             for other in contenders.indices where other != number && contenders[other].client == client {
                 post(other, .predecessorYielded(own.name))
@@ -184,14 +184,14 @@ extension World {
             let length: Int64 =
                 switch pause {
                 case .backOff(let attempt): min(1000, 10 << Int64(min(attempt, 7)))
-                case .untilStragglersAreGone: clients[client].timeout / 3
-                case .untilNextProof: clients[client].timeout / 12
+                case .untilStaleRequestsExpire: clients[client].timeout / 3
+                case .untilNextQuorumWrite: clients[client].timeout / 12
                 }
-            agenda.add(.paused(contender: number, entry: entry, step: step), at: now + length)
+            eventQueue.add(.paused(contender: number, entry: entry, step: step), at: now + length)
         case .awaitSession: enter(number)
         case .end:
             contenders[number].isObserving = false
-            contenders[number].isOver = true
+            contenders[number].hasEnded = true
             if !contenders[number].hasEndedBody { scheduleNextContender(after: number) }
         default: break
         }

@@ -22,7 +22,7 @@ struct Client {
     }
 
     enum Sender: Hashable {
-        case contender(Int, entry: Int, Inquiry)
+        case contender(Int, entry: Int, QueueOperation)
         /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
@@ -46,7 +46,7 @@ struct Client {
     }
 
     enum Watcher: Hashable {
-        case contender(Int, entry: Int, Inquiry)
+        case contender(Int, entry: Int, QueueOperation)
         case vacancy(Int)
     }
 
@@ -59,33 +59,33 @@ struct Client {
     var timeout: Int64
     var lastZxid: Int64 = 0
     /// The zxid up to which received responses and events are known to reflect the ensemble's state.
-    var hasSeen: Int64 = 0
+    var seenZxid: Int64 = 0
     var outstanding: [Request] = []
     var parked: [Request] = []
     var watches = ClientWatches<Watcher>()
     /// The paths watched by a `get` request on the current connection.
     var watchedHere: Set<NodePath> = []
-    var followers: [World.Follower] = []
-    var lease: LeaseClock<Moment>
-    var vacancy: Vacancy
+    var watchSharers: [World.WatchSharer] = []
+    var lease: LeaseClock<SimulatedInstant>
+    var fastPath: UncontendedFastPath
     /// The attempt numbers of the last requested watch on the lock path and of the last one discarded on a disconnect.
-    var lastVacancyWatch = 0
+    var lastParentWatch = 0
     var lastForgottenWatch = 0
     var lastReceived: Int64 = 0
     var lastRenewal: Int64 = 0
     var frozenUntil: Int64 = 0
     var attempts = 0
 
-    init(number: Int, _ setting: Setting, rules: Rules) {
+    init(number: Int, _ setting: Setting, rules: SimulationBugs) {
         self.number = number
         acl = number < setting.privateClients ? [.creator] : [.open]
-        var vacancy = rules.vacancy
-        if let threshold = setting.vacancyPatience { vacancy.patience = threshold }
-        self.vacancy = Vacancy(vacancy)
+        var vacancy = rules.fastPath
+        if let threshold = setting.fastPathThreshold { vacancy.minimumStreak = threshold }
+        self.fastPath = UncontendedFastPath(vacancy)
         timeout = setting.timeout
-        var configuration = LeaseClock<Moment>.Configuration()
+        var configuration = LeaseClock<SimulatedInstant>.Configuration()
         if setting.tickIsKnown { configuration.tick = .milliseconds(setting.tick) }
-        lease = LeaseClock(timeout: .milliseconds(timeout), configuration: configuration, rules: rules.lease)
+        lease = LeaseClock(timeout: .milliseconds(timeout), configuration: configuration, injectedBugs: rules.lease)
     }
 
     func isValid(at now: Int64, confirmed: Bool = false) -> Bool {
@@ -109,9 +109,9 @@ extension World {
         guard clients[number].link == .down, clients[number].attempts == attempt else { return }
         let members = model.members.keys.sorted().filter { model.members[$0]?.isServing == true }
         guard let member = random.element(of: members), let connection = model.open(with: member) else {
-            return comeBack(number, in: 50)
+            return scheduleReconnect(number, in: 50)
         }
-        clients[number].lease.sawNoConnection(at: Moment(now))
+        clients[number].lease.recordNoConnection(at: SimulatedInstant(now))
         clients[number].link = .associating(connection)
         clients[number].lastReceived = now
         note("client \(number) connects with member \(member.number)")
@@ -121,29 +121,29 @@ extension World {
             on: connection)
     }
 
-    mutating func comeBack(_ number: Int, in delay: Int64) {
+    mutating func scheduleReconnect(_ number: Int, in delay: Int64) {
         clients[number].attempts += 1
-        agenda.add(.reconnect(client: number, attempt: clients[number].attempts), at: now + delay)
+        eventQueue.add(.reconnect(client: number, attempt: clients[number].attempts), at: now + delay)
     }
 
     /// Drops the client's connection and fails the requests that were in flight on it.
-    mutating func lose(_ number: Int) {
+    mutating func dropConnection(_ number: Int) {
         guard let connection = clients[number].link.connection else { return }
         note("client \(number) has lost its connection")
         let wasConnected = clients[number].link.isConnected
         model.breakConnection(connection)
         clients[number].link = .down
         clients[number].lease.disconnected()
-        clients[number].vacancy.disconnected()
+        clients[number].fastPath.disconnected()
         clients[number].watchedHere = []
-        clients[number].lastForgottenWatch = clients[number].lastVacancyWatch
-        comeBack(number, in: 1 + random.within(0...(setting.reconnectDelay ?? setting.timeout / 20)))
+        clients[number].lastForgottenWatch = clients[number].lastParentWatch
+        scheduleReconnect(number, in: 1 + random.within(0...(setting.reconnectDelay ?? setting.timeout / 20)))
         guard wasConnected else { return }
         for contender in attached(to: number) { post(contender, .suspended, of: contenders[contender].entry) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
         for request in failed { fail(request, .connectionLost, isSent: true) }
-        disappointFollowers(.connectionLost, number)
+        failSharedWatches(.connectionLost, number)
     }
 
     func attached(to number: Int) -> [Int] {
@@ -152,17 +152,17 @@ extension World {
 
     mutating func endSession(_ number: Int) {
         note("client \(number) learns that its session has expired")
-        judge.sessionsEnded += 1
+        checker.sessionsEnded += 1
         let (outstanding, parked) = (clients[number].outstanding, clients[number].parked)
-        let (hasSeen, attempts) = (clients[number].hasSeen, clients[number].attempts)
+        let (hasSeen, attempts) = (clients[number].seenZxid, clients[number].attempts)
         if let connection = clients[number].link.connection { model.breakConnection(connection) }
         let observers = attached(to: number)
         let entries = contenders.map(\.entry)
         // Start the next session. The old session's remaining events are delivered before or while it connects.
-        clients[number] = Client(number: number, setting, rules: rules)
-        clients[number].hasSeen = hasSeen
+        clients[number] = Client(number: number, setting, rules: injectedBugs)
+        clients[number].seenZxid = hasSeen
         clients[number].attempts = attempts
-        comeBack(number, in: random.within(0...20))
+        scheduleReconnect(number, in: random.within(0...20))
         for contender in observers { post(contender, .sessionEnded(.sessionExpired), of: entries[contender]) }
         for request in outstanding { fail(request, .sessionExpired, isSent: true) }
         for request in parked { fail(request, .sessionExpired, isSent: false) }
@@ -175,15 +175,15 @@ extension World {
         switch packet {
         case .connected(let session, let timeout): connected(number, session, timeout)
         case .expired: endSession(number)
-        case .closed: lose(number)
-        case .answer(let request, let zxid, let result):
+        case .closed: dropConnection(number)
+        case .response(let request, let zxid, let result):
             clients[number].lastZxid = max(clients[number].lastZxid, zxid)
-            clients[number].hasSeen = max(clients[number].hasSeen, zxid)
+            clients[number].seenZxid = max(clients[number].seenZxid, zxid)
             guard let index = clients[number].outstanding.firstIndex(where: { $0.number == request }) else { return }
             answered(number, clients[number].outstanding.remove(at: index), result)
         case .event(let event):
-            if event.kind == .deleted, let zxid = judge.deletions[String(event.path.name)] {
-                clients[number].hasSeen = max(clients[number].hasSeen, zxid)
+            if event.kind == .deleted, let zxid = checker.deletions[String(event.path.name)] {
+                clients[number].seenZxid = max(clients[number].seenZxid, zxid)
             }
             clients[number].watchedHere.remove(event.path)
             for watcher in clients[number].watches.take(event) {
@@ -191,7 +191,9 @@ extension World {
                 case .contender(let contender, let entry, let operation):
                     if let machineEvent = operation.event(event.kind) { post(contender, machineEvent, of: entry) }
                 case .vacancy(let attempt):
-                    if attempt > clients[number].lastForgottenWatch { clients[number].vacancy.watchIsOver(attempt) }
+                    if attempt > clients[number].lastForgottenWatch {
+                        clients[number].fastPath.recordWatchEnded(attempt)
+                    }
                 }
             }
         case .pong, .authenticated, .watchesSet: break
@@ -217,12 +219,15 @@ extension World {
         for contender in attached(to: number) { post(contender, .connected, of: contenders[contender].entry) }
     }
 
-    private mutating func answered(_ number: Int, _ request: Client.Request, _ result: Result<Reply, Refusal>) {
+    private mutating func answered(_ number: Int, _ request: Client.Request, _ result: Result<Reply, TransportError>) {
         let result = request.isThrottled ? .failure(.server(.throttled)) : result
         if result.isAnswer {
-            clients[number].lease.answered(
-                from: Moment(request.start), to: Moment(now), isProof: request.request.isWrite && result.code == nil,
-                least: contenders.contains { $0.client == number && $0.machine.provenNode?.isHeld == true }
+            clients[number].lease.recordResponse(
+                from: SimulatedInstant(request.start), to: SimulatedInstant(now),
+                isQuorumWrite: request.request.isWrite && result.code == nil,
+                minimumRemaining: contenders.contains {
+                    $0.client == number && $0.machine.heartbeatNode?.isHeld == true
+                }
                     ? .zero : .milliseconds(stopMargin + clients[number].confirmation))
             note(
                 """
@@ -235,7 +240,7 @@ extension World {
         {
             handleMissingNode(index, of: provenNodes, number)
         }
-        if case .vacancy(let attempt) = request.sender { watched(number, attempt, request, result) }
+        if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
             clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)
             if case .get(let path, watch: true) = request.request, case .success = result {
@@ -243,7 +248,7 @@ extension World {
             }
             guard !request.isAbandoned else {
                 let answer = result.map { _ in }.mapError { RequestFailure($0.code) }
-                return answerFollowers(of: request.request, answer, number)
+                return completeSharedWatches(of: request.request, answer, number)
             }
             if case .ofMachine(.replace(_, let reader)) = operation, case .delete = request.request,
                 case .success = result
@@ -253,22 +258,22 @@ extension World {
                 return submit(
                     .create(node, data: [], mode: .ephemeral, acl: clients[number].acl), for: request.sender, number)
             }
-            let answer: Result<Answer, RequestFailure> = result.map { reply in
-                Answer(reply, in: clients[number].session)
+            let answer: Result<QueueResponse, RequestFailure> = result.map { reply in
+                QueueResponse(reply, in: clients[number].session)
             }.mapError { refusal in
                 RequestFailure(refusal.code, outcomeIsUnknown: refusal.mayBeExecuted && operation.isWrite)
             }
-            if let last = request.leaves, case .success = result { left(number, last) }
+            if let last = request.leaves, case .success = result { recordDelete(number, last) }
             // The lock path is a child of the root, which always exists, so a single create is enough.
-            if case .ofMachine(.makeParents) = operation, case .failure(let failure) = answer,
+            if case .ofMachine(.createParents) = operation, case .failure(let failure) = answer,
                 failure.code == .nodeExists
             {
                 post(contender, operation.event(.success(.done)), of: entry)
             } else {
-                let isFirst = isFirst(number, contender, answer)
+                let isFirst = recordCreate(number, contender, answer)
                 post(contender, operation.event(answer, isFirst: isFirst), of: entry)
             }
-            answerFollowers(of: request.request, answer.map { _ in }, number)
+            completeSharedWatches(of: request.request, answer.map { _ in }, number)
         }
     }
 
@@ -288,7 +293,7 @@ extension World {
     ) {
         var request = Client.Request(
             number: nextNumber(), sender: sender, request: request, deadline: now + 2 * setting.timeout, leaves: leaves)
-        request.isThrottled = setting.throttled > 0 && !isQuiet && random.chance(setting.throttled)
+        request.isThrottled = setting.throttled > 0 && !faultsStopped && random.chance(setting.throttled)
         clients[number].link.isConnected ? send(request, number) : clients[number].parked.append(request)
     }
 
@@ -305,15 +310,15 @@ extension World {
     // MARK: Time
 
     /// Keeps the session alive, closes a silent connection and times out overdue requests.
-    mutating func tend(_ number: Int) {
-        agenda.add(.tend(client: number), at: now + setting.timeout / 24)
+    mutating func maintainSession(_ number: Int) {
+        eventQueue.add(.maintainSession(client: number), at: now + setting.timeout / 24)
         let client = clients[number]
-        if client.link == .down { clients[number].lease.sawNoConnection(at: Moment(now)) }
+        if client.link == .down { clients[number].lease.recordNoConnection(at: SimulatedInstant(now)) }
         let silenceLimit = client.link.isConnected ? 2 * client.timeout / 3 : client.timeout / 3
-        if client.link != .down, now - client.lastReceived > silenceLimit { lose(number) }
+        if client.link != .down, now - client.lastReceived > silenceLimit { dropConnection(number) }
         expireRequests(number)
         guard clients[number].link.isConnected else { return }
-        let hasProvenNode = contenders.contains { $0.client == number && $0.machine.provenNode != nil }
+        let hasProvenNode = contenders.contains { $0.client == number && $0.machine.heartbeatNode != nil }
         let period = hasProvenNode && !client.isConfirmed ? client.confirmation : client.timeout / 6
         if now - client.lastRenewal >= period - client.timeout / 96 {
             clients[number].lastRenewal = now
@@ -322,18 +327,18 @@ extension World {
     }
 
     /// Sends an unrelated application request in the same session.
-    mutating func chat(_ number: Int) {
-        guard !isQuiet, let chatter = setting.chatter else { return }
-        agenda.add(.chat(client: number), at: now + 1 + random.waiting(mean: chatter))
+    mutating func sendBackgroundRequest(_ number: Int) {
+        guard !faultsStopped, let chatter = setting.backgroundRequestInterval else { return }
+        eventQueue.add(.backgroundRequest(client: number), at: now + 1 + random.waiting(mean: chatter))
         guard clients[number].link.isConnected, clients[number].outstanding.count < 8 else { return }
-        let isWrite = random.below(setting.chatterWrites) == 0
+        let isWrite = random.below(setting.backgroundWriteRatio) == 0
         submit(isWrite ? .commit([.check(.root, version: nil)]) : .exists(.root, watch: false), for: .read, number)
     }
 
     /// Models the lease renewal of `Session`. Sends a quorum write that checks the znodes that are held or about to be
     /// held, or a plain read if there are none.
     private mutating func renew(_ number: Int) {
-        let provenNodes = contenders.filter { $0.client == number }.compactMap { $0.machine.provenNode?.own.name }
+        let provenNodes = contenders.filter { $0.client == number }.compactMap { $0.machine.heartbeatNode?.own.name }
         if provenNodes.isEmpty || clients[number].outstanding.contains(where: \.sender.isProof) {
             submit(.exists(.root, watch: false), for: .read, number)
         } else {
@@ -349,9 +354,9 @@ extension World {
     /// Handles a quorum write that failed because one znode was deleted, and repeats it for the remaining znodes.
     private mutating func handleMissingNode(_ index: Int, of provenNodes: [String], _ number: Int) {
         let name = provenNodes[index]
-        for contender in contenders.indices where contenders[contender].machine.provenNode?.own.name == name {
-            guard contenders[contender].machine.provenNode?.isHeld == true else { continue }
-            post(contender, .nodeGone(name), of: contenders[contender].entry)
+        for contender in contenders.indices where contenders[contender].machine.heartbeatNode?.own.name == name {
+            guard contenders[contender].machine.heartbeatNode?.isHeld == true else { continue }
+            post(contender, .nodeMissing(name), of: contenders[contender].entry)
         }
         let rest = provenNodes.filter { $0 != name }
         if !rest.isEmpty { prove(rest, number) }
@@ -370,15 +375,15 @@ extension World {
             clients[number].outstanding[index].isAbandoned = true
         }
         for request in overdue {
-            if case .vacancy(let attempt) = request.sender { clients[number].vacancy.watchIsOver(attempt) }
+            if case .vacancy(let attempt) = request.sender { clients[number].fastPath.recordWatchEnded(attempt) }
             fail(request, .requestTimedOut, isSent: true)
         }
         for request in parked { fail(request, .requestTimedOut, isSent: false) }
-        disappointFollowers(.requestTimedOut, number)
+        failSharedWatches(.requestTimedOut, number)
     }
 }
 
-extension Result<Reply, Refusal> {
+extension Result<Reply, TransportError> {
     fileprivate var code: ZooKeeperError.Code? { if case .failure(let refusal) = self { refusal.code } else { nil } }
-    fileprivate var isAnswer: Bool { code.map(\.isAnswer) ?? true }
+    fileprivate var isAnswer: Bool { code.map(\.isServerResponse) ?? true }
 }

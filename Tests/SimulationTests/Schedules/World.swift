@@ -6,40 +6,41 @@ import ZooKeeper
 /// Simulates an ensemble, its clients and their contenders in virtual time. The contenders run the production state
 /// machine, and a run is fully determined by its setting and seed.
 struct World {
-    enum Due: Hashable {
+    enum ScheduledEvent: Hashable {
         case deliver(Link)
-        case tend(client: Int)
-        case chat(client: Int)
+        case maintainSession(client: Int)
+        case backgroundRequest(client: Int)
         case reconnect(client: Int, attempt: Int)
         case paused(contender: Int, entry: Int, step: Int)
-        case patienceEnded(contender: Int)
+        case cleanupTimedOut(contender: Int)
         case arrive(contender: Int)
         case giveUp(contender: Int)
         case bodyEnds(contender: Int)
         case downgrade(contender: Int)
-        case govern
+        case runElections
         case fault(Fault)
         case heal(Fault, MemberID)
     }
 
     enum Fault: Int, Hashable, CaseIterable {
-        case breakConnection, freeze, partition, crash, election, deposition, abandonment, deletion, scribble, reaping
+        case breakConnection, freeze, partition, crash, election, deposition, abandonment, deletion, externalWrite,
+            pathRemoval
     }
 
     let setting: Setting
     let seed: UInt64
-    let rules: Rules
+    let injectedBugs: SimulationBugs
     var random: SplitMix
     var model: EnsembleModel
-    var agenda = Agenda<Due>()
+    var eventQueue = EventQueue<ScheduledEvent>()
     var clients: [Client] = []
-    var contenders: [Contestant] = []
-    var judge = Judge()
+    var contenders: [SimulatedContender] = []
+    var checker = InvariantChecker()
     var trace: Trace
     /// The time at which the most recent partition healed.
     var lastStall: Int64?
     /// Whether fault injection has stopped.
-    var isQuiet = false
+    var faultsStopped = false
     /// The links whose first message is already scheduled for delivery.
     var scheduled: Set<Link> = []
     /// The send times of the messages in flight to each client. See `Setting.responseLatency`.
@@ -47,31 +48,33 @@ struct World {
     /// The link that has just delivered a message.
     private var lastDeliveredLink: Link?
     /// The request that each external client sends once it has connected.
-    var hands: [ConnectionID: ServerRequest] = [:]
+    var externalRequests: [ConnectionID: ServerRequest] = [:]
     private var lastNumber = 0
 
     static let path = NodePath(unchecked: "/lock")
 
-    init(_ setting: Setting, seed: UInt64, rules: Rules = Rules(), isTracing: Bool = false) {
+    init(_ setting: Setting, seed: UInt64, injectedBugs: SimulationBugs = SimulationBugs(), isTracing: Bool = false) {
         self.setting = setting
         self.seed = seed
-        self.rules = rules
+        self.injectedBugs = injectedBugs
         random = SplitMix(seed: seed)
         trace = Trace(isOn: isTracing)
         var configuration = EnsembleModel.Configuration()
         configuration.members = setting.members
         configuration.tick = setting.tick
         configuration.syncLimit = setting.syncLimit
-        configuration.cleaningInterval = 1 << 50
+        configuration.containerCheckInterval = 1 << 50
         model = EnsembleModel(configuration)
         for number in 0..<setting.clients {
-            clients.append(Client(number: number, setting, rules: rules))
-            agenda.add(.reconnect(client: number, attempt: 0), at: random.within(0...50))
-            agenda.add(.tend(client: number), at: random.within(0...setting.timeout / 12))
-            if let chatter = setting.chatter { agenda.add(.chat(client: number), at: random.waiting(mean: chatter)) }
+            clients.append(Client(number: number, setting, rules: injectedBugs))
+            eventQueue.add(.reconnect(client: number, attempt: 0), at: random.within(0...50))
+            eventQueue.add(.maintainSession(client: number), at: random.within(0...setting.timeout / 12))
+            if let chatter = setting.backgroundRequestInterval {
+                eventQueue.add(.backgroundRequest(client: number), at: random.waiting(mean: chatter))
+            }
         }
         for number in 0..<setting.contenders {
-            let onlyIfAvailable = random.chance(setting.unwilling)
+            let onlyIfAvailable = random.chance(setting.tryLockPercent)
             var policy = QueuePolicy.exclusive
             var downgrades = false
             switch setting.recipe {
@@ -82,17 +85,17 @@ struct World {
             case .semaphore(let permits, let most): policy = .permits(1 + random.below(most), of: permits)
             }
             contenders.append(
-                Contestant(
+                SimulatedContender(
                     number: number, client: number % setting.clients, onlyIfAvailable: onlyIfAvailable, policy: policy,
-                    rules: rules.queue))
+                    rules: injectedBugs.queue))
             contenders[number].downgrades = downgrades
             // If contenders run one after another, schedule only the first of each client. It schedules the next.
-            guard setting.rest == nil || number < setting.clients else { continue }
-            contenders[number].isCalled = true
-            agenda.add(.arrive(contender: number), at: random.waiting(mean: setting.arrival))
+            guard setting.meanIdleTime == nil || number < setting.clients else { continue }
+            contenders[number].isScheduled = true
+            eventQueue.add(.arrive(contender: number), at: random.waiting(mean: setting.meanArrivalTime))
         }
         prepareParent()
-        agenda.add(.govern, at: 100)
+        eventQueue.add(.runElections, at: 100)
         for fault in Fault.allCases { plan(fault) }
     }
 
@@ -112,23 +115,25 @@ struct World {
     /// Runs the schedule with faults, then continues without faults until all contenders have finished.
     mutating func run() {
         // Background requests continue even after all contenders have finished.
-        while now < setting.length, !judge.isDecided, setting.chatter != nil || !contenders.allSatisfy(\.isOver) {
+        while now < setting.length, !checker.isDecided,
+            setting.backgroundRequestInterval != nil || !contenders.allSatisfy(\.hasEnded)
+        {
             advance(to: min(setting.length, now + setting.tick))
         }
-        guard !judge.isDecided else { return }
-        calm()
+        guard !checker.isDecided else { return }
+        stopFaults()
         // Allow time for waiters to take turns and for abandoned sessions to expire.
-        let end = now + 40 * setting.timeout + Int64(setting.contenders) * 4 * (setting.hold + setting.timeout)
-        while now < end, !judge.isDecided, !isFinished { advance(to: now + setting.tick) }
-        guard !judge.isDecided else { return }
-        for contender in contenders where !contender.isOver {
-            judge.find("c\(contender.number) is stuck in \(contender.machine.phase)")
+        let end = now + 40 * setting.timeout + Int64(setting.contenders) * 4 * (setting.meanHoldTime + setting.timeout)
+        while now < end, !checker.isDecided, !isFinished { advance(to: now + setting.tick) }
+        guard !checker.isDecided else { return }
+        for contender in contenders where !contender.hasEnded {
+            checker.report("c\(contender.number) is stuck in \(contender.machine.phase)")
         }
-        let left = judge.contenderNames.keys.sorted()
-        if !left.isEmpty { judge.find("znodes left behind: \(left)") }
+        let left = checker.contenderNames.keys.sorted()
+        if !left.isEmpty { checker.report("znodes left behind: \(left)") }
     }
 
-    private var isFinished: Bool { contenders.allSatisfy(\.isOver) && judge.contenderNames.isEmpty }
+    private var isFinished: Bool { contenders.allSatisfy(\.hasEnded) && checker.contenderNames.isEmpty }
 
     /// Creates the lock path in advance if the schedule needs a specific first sequence number.
     private mutating func prepareParent() {
@@ -143,28 +148,28 @@ struct World {
     }
 
     mutating func advance(to end: Int64) {
-        while !judge.isDecided {
+        while !checker.isDecided {
             schedule()
-            let due = min(agenda.nextDue ?? .max, model.nextDue)
+            let due = min(eventQueue.nextDue ?? .max, model.nextDue)
             guard due <= end else { break }
-            model.pingLateness = random.lateness(setting.pingLateness)
-            model.relayLateness = random.lateness(setting.relayLateness)
+            model.pingDelay = random.lateness(setting.pingLateness)
+            model.pingResponseDelay = random.lateness(setting.relayLateness)
             if model.nextDue <= due {
                 model.advance(to: due)
-            } else if let (due, item) = agenda.removeFirst() {
+            } else if let (due, item) = eventQueue.removeFirst() {
                 model.advance(to: due)
                 perform(item)
             }
             watchLeases()
             observe()
         }
-        guard !judge.isDecided else { return }
+        guard !checker.isDecided else { return }
         model.advance(to: max(now, end))
     }
 
     /// Schedules the delivery of the first message on each link.
     private mutating func schedule() {
-        if setting.answerLatency != nil { recordSendTimes() }
+        if setting.responseLatency != nil { recordSendTimes() }
         for link in model.deliverable where !scheduled.contains(link) {
             scheduled.insert(link)
             var due = now
@@ -176,11 +181,11 @@ struct World {
                 due += random.within(follows ? 0...1 : setting.clientDelay)
                 guard let client = client(on: connection) else { break }
                 due = max(due, clients[client].frozenUntil)
-                guard let latency = setting.answerLatency, !isQuiet, case .toClient = link else { break }
+                guard let latency = setting.responseLatency, !faultsStopped, case .toClient = link else { break }
                 // The extra latency does not apply to the handshake.
                 if clients[client].link.isConnected { due = max(due, (sendTimes[link]?.first ?? now) + latency) }
             }
-            agenda.add(.deliver(link), at: due)
+            eventQueue.add(.deliver(link), at: due)
         }
     }
 
@@ -195,7 +200,7 @@ struct World {
         }
     }
 
-    private mutating func perform(_ item: Due) {
+    private mutating func perform(_ item: ScheduledEvent) {
         lastDeliveredLink = nil
         switch item {
         case .deliver(let link):
@@ -218,19 +223,19 @@ struct World {
             if let client = client(on: connection) {
                 receive(packet, client)
             } else {
-                receive(packet, byHand: connection)
+                receive(packet, onExternal: connection)
             }
-        case .tend(let client): tend(client)
-        case .chat(let client): chat(client)
+        case .maintainSession(let client): maintainSession(client)
+        case .backgroundRequest(let client): sendBackgroundRequest(client)
         case .reconnect(let client, let attempt): reconnect(client, attempt)
         case .paused(let contender, let entry, let step): post(contender, .paused(step: step), of: entry)
-        case .patienceEnded(let contender): post(contender, .patienceEnded)
+        case .cleanupTimedOut(let contender): post(contender, .cleanupTimedOut)
         case .arrive(let contender): arrive(contender)
         case .giveUp(let contender): giveUp(contender)
         case .bodyEnds(let contender): endBody(contender)
         case .downgrade(let contender): downgrade(contender)
-        case .govern: govern()
-        case .fault(let fault): strike(fault)
+        case .runElections: runElections()
+        case .fault(let fault): inject(fault)
         case .heal(let fault, let member): heal(fault, member)
         }
     }
@@ -241,10 +246,10 @@ struct World {
 }
 
 /// Switches that each disable one safety mechanism. A mutation test enables one bug at a time.
-struct Rules: Hashable, Sendable {
-    var queue = QueueRules.sound
-    var lease = LeaseClock<Moment>.Rules.sound
-    var vacancy = Vacancy.Rules()
+struct SimulationBugs: Hashable, Sendable {
+    var queue = InjectedBugs.none
+    var lease = LeaseClock<SimulatedInstant>.InjectedBugs.none
+    var fastPath = UncontendedFastPath.InjectedBugs()
     /// A contender reuses its UUID in the next session.
     var reusesUUID = false
     /// Recovery sends a `sync` instead of a write. This is unsafe because a deposed leader still responds to a `sync`.

@@ -38,11 +38,11 @@ struct Explorer {
     private var steps: [SmallWorld.Step] = []
 
     static func explore(
-        _ bounds: SmallWorld.Bounds, rules: QueueRules = .sound, limit: Int = .max
+        _ bounds: SmallWorld.Bounds, rules: InjectedBugs = .none, limit: Int = .max
     ) async -> Outcome {
         await Background.run {
             var explorer = Explorer()
-            return explorer.run(SmallWorld(bounds, rules: rules), limit)
+            return explorer.run(SmallWorld(bounds, injectedBugs: rules), limit)
         }
     }
 
@@ -99,7 +99,7 @@ struct Explorer {
         var batch = Batch()
         for (index, world) in part {
             let steps = world.steps
-            if let violation = steps.isEmpty ? world.verdictAtRest : world.verdictInPeace(steps) {
+            if let violation = steps.isEmpty ? world.terminalViolation : world.violationWhenQuiescent(steps) {
                 batch.violation = (violation, index, nil)
                 return batch
             }
@@ -132,8 +132,8 @@ struct Explorer {
     }
 
     /// Replays the given steps and returns their trace.
-    static func trace(_ bounds: SmallWorld.Bounds, _ rules: QueueRules, _ path: [SmallWorld.Step]) -> String {
-        var world = SmallWorld(bounds, rules: rules)
+    static func trace(_ bounds: SmallWorld.Bounds, _ rules: InjectedBugs, _ path: [SmallWorld.Step]) -> String {
+        var world = SmallWorld(bounds, injectedBugs: rules)
         world.trace = []
         for step in path { world.take(step) }
         return (world.trace ?? []).joined(separator: "\n")

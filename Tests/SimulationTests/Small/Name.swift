@@ -11,7 +11,7 @@ struct Name: Hashable {
     var claim: UInt8 = 0
 
     /// A placeholder for the list of children, used for child watches.
-    static let everybody = Name(contender: .max, entry: 0, sequence: 0)
+    static let children = Name(contender: .max, entry: 0, sequence: 0)
     /// A placeholder for the lock path.
     static let parent = Name(contender: .max, entry: 1, sequence: 0)
 
@@ -21,7 +21,7 @@ struct Name: Hashable {
         self = string.withUTF8 { bytes in
             func digit(_ index: Int) -> UInt8 { bytes[index] &- UInt8(ascii: "0") }
             let end = bytes.count
-            guard end > 0 else { return .everybody }
+            guard end > 0 else { return .children }
             return Name(
                 contender: digit(3), entry: digit(4),
                 sequence: digit(end - 3) &* 100 &+ digit(end - 2) &* 10 &+ digit(end - 1), claim: Self.claim(bytes))
@@ -65,7 +65,7 @@ struct Name: Hashable {
 
     /// The name as a string. The strings are precomputed because the search needs them millions of times.
     var string: String {
-        guard contender != .max else { return self == .everybody ? "" : "lock" }
+        guard contender != .max else { return self == .children ? "" : "lock" }
         return Self.strings[Int(claim) * 2560 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]
     }
 }

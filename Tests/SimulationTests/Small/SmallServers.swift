@@ -66,7 +66,7 @@ extension SmallChange {
 }
 
 /// A write that the leader has committed. Each server applies it independently.
-struct SmallLogged {
+struct SmallLogEntry {
     var change: SmallChange
     var failure: ZooKeeperError.Code?
     /// The client whose server sends the response after applying the write.
@@ -79,24 +79,24 @@ struct SmallServer {
     /// The number of log entries that the server has applied.
     var applied = 0
     /// Requests that have no response yet, in arrival order. A read waits for the writes ahead of it.
-    var pending: [SmallAsk] = []
+    var pending: [SmallRequest] = []
     var watches: [Name] = []
 }
 
 /// A request sent by a contender.
-struct SmallAsk {
+struct SmallRequest {
     var contender: UInt8
     var entry: UInt8
-    var operation: Inquiry
+    var operation: QueueOperation
     /// Whether the request deletes a znode that its contender knows to be first in the queue.
-    var leaves = false
+    var releasesHead = false
 }
 
 enum SmallPacket {
-    case answer(SmallAsk, Result<Answer, Refused>)
+    case response(SmallRequest, Result<QueueResponse, Rejection>)
     case deleted(Name)
     /// The znode's data or list of children changed.
     case changed(Name)
 
-    struct Refused: Error { var code: ZooKeeperError.Code }
+    struct Rejection: Error { var code: ZooKeeperError.Code }
 }

@@ -5,7 +5,7 @@ import ZooKeeper
 extension SmallWorld {
     // MARK: The session
 
-    mutating func lose(_ number: Int) {
+    mutating func dropConnection(_ number: Int) {
         note("client \(number) has lost its connection")
         clients[number].isConnected = false
         // Writes that the server has forwarded are already in the log. The others may still reach the leader.
@@ -14,7 +14,7 @@ extension SmallWorld {
         clients[number].toClient = []
         servers[number].pending = []
         servers[number].watches = []
-        clients[number].vacancy?.disconnected()
+        clients[number].fastPath?.disconnected()
         clients[number].watches.removeAll { $0.name == .parent }
         for index in clients[number].watches.indices { clients[number].watches[index].isCurrent = false }
         for index in log.indices where Int(log[index].origin) == number { log[index].origin = -1 }
@@ -22,16 +22,16 @@ extension SmallWorld {
         let failed = clients[number].outstanding
         clients[number].outstanding = []
         for clientRequest in failed { fail(clientRequest, .connectionLost, isSent: true) }
-        disappointFollowers(number)
+        failSharedWatches(number)
     }
 
     func observers(of number: Int) -> [Int] {
         contestants.indices.filter {
-            contestants[$0].client == number && contestants[$0].hasEntered && !contestants[$0].isOver
+            contestants[$0].client == number && contestants[$0].hasEntered && !contestants[$0].hasEnded
         }
     }
 
-    mutating func fail(_ clientRequest: SmallAsk, _ code: ZooKeeperError.Code, isSent: Bool) {
+    mutating func fail(_ clientRequest: SmallRequest, _ code: ZooKeeperError.Code, isSent: Bool) {
         // The watch on the parent was already discarded when the connection was lost.
         if case .watchParent = clientRequest.operation { return }
         let failure = RequestFailure(
@@ -49,7 +49,7 @@ extension SmallWorld {
         if isCatchingUp { catchUp(number) }
         clients[number].isConnected = true
         for watcher in clients[number].watches {
-            if servers[number].tree.contains(watcher.name) || watcher.name == .everybody {
+            if servers[number].tree.contains(watcher.name) || watcher.name == .children {
                 if !servers[number].watches.contains(watcher.name) { servers[number].watches.append(watcher.name) }
             } else if !clients[number].toClient.contains(where: { $0.isDeletion(of: watcher.name) }) {
                 clients[number].toClient.append(.deleted(watcher.name))
@@ -74,7 +74,7 @@ extension SmallWorld {
         let old = clients[number]
         let entries = contestants.map(\.entry)
         catchUp(number)
-        clients[number] = SmallClient(session: old.session + 8, vacancy: vacancyRules.map { Vacancy($0) })
+        clients[number] = SmallClient(session: old.session + 8, fastPath: fastPathRules.map { UncontendedFastPath($0) })
         for contender in observers(of: number) where contestants[contender].entry == entries[contender] {
             post(contender, .sessionEnded(.sessionExpired))
         }
@@ -82,7 +82,7 @@ extension SmallWorld {
         for clientRequest in old.parked { fail(clientRequest, .sessionExpired, isSent: false) }
     }
 
-    mutating func lapse(_ number: Int) {
+    mutating func expireLease(_ number: Int) {
         clients[number].leaseIsValid = false
         for contender in observers(of: number) where contestants[contender].isInBody && !contestants[contender].isLost {
             post(contender, .leaseEnded(.leaseExpired))
@@ -91,19 +91,19 @@ extension SmallWorld {
 
     mutating func deliver(_ number: Int) {
         switch clients[number].toClient.removeFirst() {
-        case .answer(let clientRequest, let result):
+        case .response(let clientRequest, let result):
             clients[number].outstanding.removeFirst()
             if let name = clientRequest.operation.watched, case .success = result {
                 clients[number].watches.append(.init(clientRequest: clientRequest, name: name))
             }
-            let isFirst = noteVacancy(number, clientRequest, result)
+            let isFirst = updateFastPath(number, clientRequest, result)
             let answer = result.mapError { RequestFailure($0.code) }
             if contestants[Int(clientRequest.contender)].entry == clientRequest.entry {
                 post(Int(clientRequest.contender), clientRequest.operation.event(answer, isFirst: isFirst))
             }
-            answerFollowers(of: clientRequest.operation, answer, number)
+            completeSharedWatches(of: clientRequest.operation, answer, number)
         case .deleted(let name): notifyWatchers(number, name, .deleted)
-        case .changed(let name): notifyWatchers(number, name, name == .everybody ? .childrenChanged : .dataChanged)
+        case .changed(let name): notifyWatchers(number, name, name == .children ? .childrenChanged : .dataChanged)
         }
     }
 
@@ -112,7 +112,7 @@ extension SmallWorld {
         clients[number].watches.removeAll { $0.name == name }
         for watcher in fired {
             if case .watchParent(let attempt) = watcher.clientRequest.operation {
-                clients[number].vacancy?.watchIsOver(attempt)
+                clients[number].fastPath?.recordWatchEnded(attempt)
             }
         }
         for watcher in fired
@@ -128,11 +128,11 @@ extension SmallWorld {
         contestants[number].hasEntered = true
         contestants[number].entry += 1
         contestants[number].own = nil
-        contestants[number].untold = []
+        contestants[number].unconfirmedWatches = []
         let uuid = Name.uuid(number, contestants[number].entry)
         let isConnected = clients[contestants[number].client].isConnected
-        let isVacant = clients[contestants[number].client].vacancy?.countOnIt() ?? false
-        post(number, .enter(uuid: uuid, isConnected: isConnected, isVacant: isVacant))
+        let isVacant = clients[contestants[number].client].fastPath?.useIfAvailable() ?? false
+        post(number, .enter(uuid: uuid, isConnected: isConnected, expectsEmptyQueue: isVacant))
     }
 
     mutating func endBody(_ number: Int) {
@@ -145,7 +145,7 @@ extension SmallWorld {
         guard let event else { return }
         note("c\(number) <- \(event)")
         let isValid = clients[contestants[number].client].leaseIsValid
-        let skipsListing = contestants[number].machine.isVacant
+        let skipsListing = contestants[number].machine.expectsEmptyQueue
         var joined: [QueueMachine.Event?] = []
         for action in contestants[number].machine.handle(event, leaseIsValid: isValid) {
             if skipsListing, case .grant = action { grantsWithoutList += 1 }
@@ -160,12 +160,12 @@ extension SmallWorld {
 
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
-        if contestants[number].isOver { report("c\(number) has already ended, but requests \(action)") }
+        if contestants[number].hasEnded { report("c\(number) has already ended, but requests \(action)") }
         let client = contestants[number].client
-        if let operation = Inquiry(action) {
-            var clientRequest = SmallAsk(
+        if let operation = QueueOperation(action) {
+            var clientRequest = SmallRequest(
                 contender: UInt8(number), entry: contestants[number].entry, operation: operation)
-            clientRequest.leaves = isLeaving(number, client, operation)
+            clientRequest.releasesHead = recordDeleteSent(number, client, operation)
             return submit(clientRequest, client)
         }
         switch action {
@@ -176,20 +176,20 @@ extension SmallWorld {
         case .pause(let pause, let step):
             // Drop older pauses. They would fire with a stale step and have the same effect as this one.
             contestants[number].pauses.removeAll {
-                $0.pause != .untilStragglersAreGone && pause != .untilStragglersAreGone
+                $0.pause != .untilStaleRequestsExpire && pause != .untilStaleRequestsExpire
             }
             contestants[number].pauses.append((step, pause))
         case .awaitSession: enter(number)
-        case .tellDowngrade(.success(let own)): contestants[number].own = own
-        case .depart(let departure, _):
+        case .notifyDowngrade(.success(let own)): contestants[number].own = own
+        case .reportExit(let departure, _):
             if contestants[number].hasDeparted { report("c\(number) departs twice") }
             contestants[number].hasDeparted = true
             if case .failed(let failure, let operation) = departure {
                 report("c\(number) fails: \(failure.code) (\(operation))")
             }
-        case .leaveBehind(let name, _): report("c\(number) leaves \(name) behind")
+        case .reportOrphan(let name, _): report("c\(number) leaves \(name) behind")
         case .end:
-            contestants[number].isOver = true
+            contestants[number].hasEnded = true
             contestants[number].pauses = []
             if contestants[number].isInBody, !contestants[number].isLost { report("c\(number) ends during its body") }
             for node in tree.nodes where node.name.contender == number && node.session == clients[client].session {
@@ -209,7 +209,7 @@ extension SmallWorld {
         return contestant.isInBody && !contestant.isLost && client.leaseIsValid && client.session == contestant.session
     }
 
-    private mutating func grant(_ number: Int, _ own: QueueMachine.Own) {
+    private mutating func grant(_ number: Int, _ own: QueueMachine.OwnNode) {
         let client = contestants[number].client
         if contestants[number].isInBody || contestants[number].hasEndedBody { report("c\(number) is granted twice") }
         if contestants[number].hasDeparted { report("c\(number) is granted after departing") }
@@ -220,9 +220,9 @@ extension SmallWorld {
         let czxid = Int16(own.czxid)
         let name = Name(own.name)
         // The contender cannot know yet that its znode was deleted, and will be notified shortly.
-        if deletedByHand.contains(name) { return }
+        if deletedExternally.contains(name) { return }
         let policy = contestants[number].machine.policy
-        if policy.excludesAll {
+        if policy.isExclusive {
             if czxid <= lastToken { report("c\(number) is granted token \(czxid) after \(lastToken)") }
             lastToken = max(lastToken, czxid)
         }
@@ -231,7 +231,7 @@ extension SmallWorld {
             return report("c\(number) is granted without its node")
         }
         if node.czxid != czxid { report("c\(number) has the wrong token") }
-        let ahead = inTheWay(of: policy, name) { ahead in
+        let ahead = blocker(of: policy, name) { ahead in
             let owner = contestants[Int(ahead.name.contender)]
             return owner.client == client && owner.hasEndedBody && owner.own?.name == ahead.name.string
         }
@@ -243,10 +243,10 @@ extension SmallWorld {
         let holders = contestants.indices.filter { other in
             guard other == number || holdsValidLease(contestants[other]) else { return false }
             // Ignore holders whose znode was deleted externally, because they are notified with a delay.
-            return !(contestants[other].own.map { deletedByHand.contains(Name($0.name)) } ?? false)
+            return !(contestants[other].own.map { deletedExternally.contains(Name($0.name)) } ?? false)
         }
         guard holders.count > 1 else { return }
-        let claims = holders.map { contestants[$0].machine.promise }
+        let claims = holders.map { contestants[$0].machine.effectiveClaim }
         let isAllowed =
             if let permits {
                 claims.reduce(0) { if case .permits(let count) = $1 { $0 + count } else { $0 } } <= permits
@@ -267,12 +267,12 @@ extension SmallPacket {
     }
 }
 
-extension Inquiry {
+extension QueueOperation {
     /// The znode or child list that this request watches.
     fileprivate var watched: Name? {
         switch self {
         case .ofMachine(.watch(let name)): Name(name)
-        case .ofMachine(.listAndWatch): .everybody
+        case .ofMachine(.listAndWatch): .children
         case .watchParent: .parent
         default: nil
         }

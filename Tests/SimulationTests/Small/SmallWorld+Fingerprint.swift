@@ -13,7 +13,7 @@ import ZooKeeper
 extension SmallWorld {
     var fingerprint: UInt64 {
         var hash = Fingerprint()
-        for number in [breaks, expiries, givingUp, deletions, reapings, downgrades] { hash.add(number) }
+        for number in [breaks, expiries, cancellations, deletions, pathRemovals, downgrades] { hash.add(number) }
         var clients: [(hash: UInt64, number: Int)] = []
         for number in self.clients.indices { clients.append((describe(number), number)) }
         if isSymmetric { clients.sort { ($0.hash, $0.number) < ($1.hash, $1.number) } }
@@ -28,7 +28,7 @@ extension SmallWorld {
         hash.add(Int(zxid - lastToken))
         hash.add(log.count)
         for logged in log { add(logged, to: &hash) }
-        for name in deletedByHand { add(name, to: &hash) }
+        for name in deletedExternally { add(name, to: &hash) }
         return hash.value
     }
 
@@ -42,7 +42,7 @@ extension SmallWorld {
     }
 
     func add(_ name: Name, to hash: inout Fingerprint) {
-        guard name.contender != .max else { return hash.add(name == .everybody ? 0xFFFF_FFFF : 0xFFFF_FFFE) }
+        guard name.contender != .max else { return hash.add(name == .children ? 0xFFFF_FFFF : 0xFFFF_FFFE) }
         if name.claim > 0 { hash.add(0xC000 | UInt64(name.claim)) }
         let contestant = contestants[Int(name.contender)]
         let age = contestant.entry &- name.entry
@@ -67,7 +67,7 @@ extension SmallWorld {
 
     func add(_ name: String, to hash: inout Fingerprint) { add(Name(name), to: &hash) }
 
-    func add(_ own: QueueMachine.Own, to hash: inout Fingerprint) {
+    func add(_ own: QueueMachine.OwnNode, to hash: inout Fingerprint) {
         add(own.name, to: &hash)
         hash.add(Int(zxid) - Int(own.czxid))
     }
@@ -88,7 +88,7 @@ extension SmallWorld {
         if let record = tree.record { add(record, to: &hash) } else { hash.add(7) }
     }
 
-    private func add(_ logged: SmallLogged, to hash: inout Fingerprint) {
+    private func add(_ logged: SmallLogEntry, to hash: inout Fingerprint) {
         hash.add(logged.origin < 0 ? 9 : hash.ranks[Int(logged.origin)])
         hash.add(logged.failure == nil ? 0 : logged.failure == .noNode ? 1 : 2)
         switch logged.change {
@@ -139,7 +139,7 @@ extension SmallWorld {
         hash.add(client.toClient.count)
         for packet in client.toClient {
             switch packet {
-            case .answer(let clientRequest, let result):
+            case .response(let clientRequest, let result):
                 add(clientRequest, client, to: &hash)
                 add(result, to: &hash)
             case .deleted(let name):
@@ -158,40 +158,42 @@ extension SmallWorld {
             sum &+= one.value
         }
         hash.add(sum)
-        add(client.followers, client, to: &hash)
-        if let vacancy = client.vacancy { add(vacancy, to: &hash) }
+        add(client.watchSharers, client, to: &hash)
+        if let vacancy = client.fastPath { add(vacancy, to: &hash) }
     }
 
-    private func add(_ vacancy: Vacancy, to hash: inout Fingerprint) {
+    private func add(_ vacancy: UncontendedFastPath, to hash: inout Fingerprint) {
         var flags: UInt64 =
             switch vacancy.watch {
             case .none: 0
-            case .asked: 1
+            case .requested: 1
             case .set: 2
             }
-        for flag in [vacancy.isSure, vacancy.isLeaving, vacancy.isCountedOn] { flags = flags << 1 | (flag ? 1 : 0) }
+        for flag in [vacancy.isParentVerified, vacancy.isDeletePending, vacancy.isInUse] {
+            flags = flags << 1 | (flag ? 1 : 0)
+        }
         hash.add(flags)
-        for number in [vacancy.gone, vacancy.latest] {
+        for number in [vacancy.deletedThrough, vacancy.latestSequence] {
             hash.add(number.map { Int(tree.nextSequence) - Int($0) } ?? 0xFFFF)
         }
         // A streak longer than required makes no difference.
-        hash.add(min(vacancy.streak, vacancy.needed))
-        hash.add(vacancy.needed)
+        hash.add(min(vacancy.streak, vacancy.requiredStreak))
+        hash.add(vacancy.requiredStreak)
     }
 
-    private func add(_ requests: [SmallAsk], _ client: SmallClient, to hash: inout Fingerprint) {
+    private func add(_ requests: [SmallRequest], _ client: SmallClient, to hash: inout Fingerprint) {
         hash.add(requests.count)
         for clientRequest in requests { add(clientRequest, client, to: &hash) }
     }
 
-    private func add(_ clientRequest: SmallAsk, _ client: SmallClient, to hash: inout Fingerprint) {
-        let question: QueueMachine.Question
+    private func add(_ clientRequest: SmallRequest, _ client: SmallClient, to hash: inout Fingerprint) {
+        let question: QueueMachine.QueueRequest
         switch clientRequest.operation {
         case .watchParent(let attempt):
-            return hash.add(client.vacancy?.watch.attempt == attempt ? 0xFFF1 : 0xFFF2)
+            return hash.add(client.fastPath?.watch.attempt == attempt ? 0xFFF1 : 0xFFF2)
         case .ofMachine(let request): question = request
         }
-        if clientRequest.leaves { hash.add(0xFFF3) }
+        if clientRequest.releasesHead { hash.add(0xFFF3) }
         let contestant = contestants[Int(clientRequest.contender)]
         hash.add(UInt64(place(clientRequest.contender)) | UInt64(contestant.entry &- clientRequest.entry) << 8)
         // All responses to older steps are ignored, so they hash alike. Step -1 marks a request made only for
@@ -202,12 +204,12 @@ extension SmallWorld {
         switch question {
         case .create: hash.add(1)
         case .list(let step): add(2, step)
-        case .makeParents(let step): add(3, step)
+        case .createParents(let step): add(3, step)
         case .watch(let name):
             hash.add(5)
             self.add(name, to: &hash)
-        case .look(let step): add(6, step)
-        case .prove(let name, let step):
+        case .readParent(let step): add(6, step)
+        case .verify(let name, let step):
             add(7, step)
             self.add(name, to: &hash)
         case .flush(let step): add(8, step)
@@ -218,7 +220,7 @@ extension SmallWorld {
             hash.add(recording ? 10 : 11)
             self.add(name, to: &hash)
         case .listAndWatch(let step): add(12, step)
-        case .poke(let name):
+        case .touch(let name):
             hash.add(13)
             self.add(name, to: &hash)
         case .replace(let name, let reader):
@@ -228,7 +230,7 @@ extension SmallWorld {
         }
     }
 
-    func add(_ answer: Result<Answer, SmallPacket.Refused>, to hash: inout Fingerprint) {
+    func add(_ answer: Result<QueueResponse, SmallPacket.Rejection>, to hash: inout Fingerprint) {
         switch answer {
         case .failure(let error):
             hash.add(1)

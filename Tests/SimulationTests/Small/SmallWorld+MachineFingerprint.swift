@@ -7,11 +7,11 @@ extension SmallWorld {
     func add(_ contestant: SmallContestant, to hash: inout Fingerprint) {
         var flags: UInt64 = 0
         for flag in [
-            contestant.hasEntered, contestant.isOver, contestant.isInBody, contestant.isLost, contestant.hasEndedBody,
+            contestant.hasEntered, contestant.hasEnded, contestant.isInBody, contestant.isLost, contestant.hasEndedBody,
             contestant.hasDeparted,
         ] { flags = flags << 1 | (flag ? 1 : 0) }
         hash.add(flags)
-        guard contestant.hasEntered, !contestant.isOver else { return }
+        guard contestant.hasEntered, !contestant.hasEnded else { return }
         if let own = contestant.own { add(own, to: &hash) } else { hash.add(1) }
         let machine = contestant.machine
         var pauses: UInt64 = 0
@@ -20,13 +20,13 @@ extension SmallWorld {
             one.add(step == machine.step)
             switch pause {
             case .backOff: one.add(1)
-            case .untilStragglersAreGone: one.add(2)
-            case .untilNextProof: one.add(3)
+            case .untilStaleRequestsExpire: one.add(2)
+            case .untilNextQuorumWrite: one.add(3)
             }
             pauses &+= one.value
         }
         hash.add(pauses)
-        for operation in contestant.untold { add(operation.joinable ?? "", to: &hash) }
+        for operation in contestant.unconfirmedWatches { add(operation.sharableWatchNode ?? "", to: &hash) }
         add(machine, to: &hash)
     }
 
@@ -34,35 +34,35 @@ extension SmallWorld {
         add(machine.phase, to: &hash)
         hash.add(machine.isConnected)
         hash.add(machine.parentAttempts)
-        switch machine.departure {
+        switch machine.exitReason {
         case nil: hash.add(0)
         case .released: hash.add(1)
         case .timedOut: hash.add(2)
         case .cancelled: hash.add(3)
         case .unavailable: hash.add(4)
         case .failed: hash.add(5)
-        case .disagrees, .stripesDisagree: hash.add(6)
-        case .neverGranted: hash.add(7)
+        case .permitCountMismatch, .stripeLayoutMismatch: hash.add(6)
+        case .unsatisfiable: hash.add(7)
         }
-        hash.add(machine.hasDeparted)
+        hash.add(machine.hasReportedExit)
         hash.add(machine.hasWaited)
         hash.add(machine.mayHaveTwoNodes)
-        if vacancyRules != nil {
-            hash.add(machine.isVacant)
+        if fastPathRules != nil {
+            hash.add(machine.expectsEmptyQueue)
             if let name = machine.firstNode?.string { add(name, to: &hash) } else { hash.add(1) }
         }
         hash.add(machine.parentIsOurs.map { $0 ? 1 : 2 } ?? 3)
         if machine.policy.claim != .exclusive {
             hash.add(machine.policy.claim == .read ? 1 : 2)
             hash.add(machine.parentPermits == nil)
-            hash.add(machine.poke.map { $0 == .due ? 1 : 2 } ?? 3)
-            hash.add(machine.replacement.map { $0.isUnderway ? 1 : 2 } ?? 3)
+            hash.add(machine.touch.map { $0 == .due ? 1 : 2 } ?? 3)
+            hash.add(machine.replacement.map { $0.isInFlight ? 1 : 2 } ?? 3)
         }
         var sum: UInt64 = 0
-        for (name, removal) in machine.strays {
+        for (name, removal) in machine.pendingDeletes {
             var one = hash.fresh
             add(name, to: &one)
-            one.add(removal.isUnderway)
+            one.add(removal.isInFlight)
             one.add(removal.recording)
             sum &+= one.value
         }
@@ -70,9 +70,9 @@ extension SmallWorld {
             var one = hash.fresh
             add(name, to: &one)
             switch progress {
-            case .asked: one.add(12)
+            case .requested: one.add(12)
             case .set: one.add(13)
-            case .refused: one.add(14)
+            case .rejected: one.add(14)
             }
             sum &+= one.value
         }
@@ -82,17 +82,17 @@ extension SmallWorld {
     private func add(_ phase: QueueMachine.Phase, to hash: inout Fingerprint) {
         switch phase {
         case .idle: hash.add(1)
-        case .stalled(let step):
+        case .awaitingRetry(let step):
             hash.add(2)
             add(step, to: &hash)
-        case .resting(let step):
+        case .delayed(let step):
             hash.add(3)
             add(step, to: &hash)
         case .entering(let created, let listed):
             hash.add(4)
             add(created?.map { .created($0) }, to: &hash)
             add(listed?.map { .names($0.contenders.map(\.string)) }, to: &hash)
-        case .makingParents: hash.add(5)
+        case .creatingParents: hash.add(5)
         case .listing(let own):
             hash.add(6)
             add(own, to: &hash)
@@ -100,9 +100,9 @@ extension SmallWorld {
             hash.add(7)
             add(wait.own, to: &hash)
             add(wait.predecessor.string, to: &hash)
-            if let forerunner = wait.forerunner { add(forerunner.string, to: &hash) } else { hash.add(1) }
-            for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isLooking] { hash.add(flag) }
-        case .proving(let own):
+            if let forerunner = wait.secondPredecessor { add(forerunner.string, to: &hash) } else { hash.add(1) }
+            for flag in [wait.predecessorIsHead, wait.predecessorIsGone, wait.isReadingParent] { hash.add(flag) }
+        case .verifying(let own):
             hash.add(8)
             add(own, to: &hash)
         case .held(let own, let isLost):
@@ -119,26 +119,26 @@ extension SmallWorld {
         case .leaving: hash.add(14)
         case .betweenSessions: hash.add(15)
         case .ended: hash.add(16)
-        case .front(let own):
+        case .firstWaiter(let own):
             hash.add(17)
             add(own, to: &hash)
         }
     }
 
     /// Adds a response, or a marker if it has not arrived yet.
-    private func add(_ answer: Result<Answer, RequestFailure>?, to hash: inout Fingerprint) {
+    private func add(_ answer: Result<QueueResponse, RequestFailure>?, to hash: inout Fingerprint) {
         guard let answer else { return hash.add(1) }
-        add(answer.mapError { SmallPacket.Refused(code: $0.code) }, to: &hash)
+        add(answer.mapError { SmallPacket.Rejection(code: $0.code) }, to: &hash)
     }
 
     private func add(_ step: QueueMachine.Step, to hash: inout Fingerprint) {
         switch step {
         case .enter: hash.add(1)
-        case .makeParents: hash.add(2)
+        case .createParents: hash.add(2)
         case .list(let own):
             hash.add(3)
             add(own, to: &hash)
-        case .prove(let own):
+        case .verify(let own):
             hash.add(4)
             add(own, to: &hash)
         case .recover(let isSecondLook): hash.add(isSecondLook ? 5 : 6)

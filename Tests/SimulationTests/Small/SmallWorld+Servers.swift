@@ -7,10 +7,12 @@ extension SmallWorld {
 
     mutating func append(_ change: SmallChange, failure: ZooKeeperError.Code? = nil, origin: Int = -1) {
         tree.apply(change)
-        log.append(SmallLogged(change: change, failure: failure, origin: Int8(origin)))
+        log.append(SmallLogEntry(change: change, failure: failure, origin: Int8(origin)))
     }
 
-    mutating func commit(_ operation: Inquiry, _ clientRequest: SmallAsk, of client: Int, isStraggler: Bool = false) {
+    mutating func commit(
+        _ operation: QueueOperation, _ clientRequest: SmallRequest, of client: Int, isStraggler: Bool = false
+    ) {
         let origin = isStraggler ? -1 : client
         func reject(_ code: ZooKeeperError.Code) { append(.none, failure: code, origin: origin) }
         guard !expired.contains(clients[client].session) else { return reject(.sessionExpired) }
@@ -24,20 +26,20 @@ extension SmallWorld {
                 claim: claim)
             append(.create(.init(name: name, czxid: zxid, session: clients[client].session)), origin: origin)
             let contestant = contestants[Int(clientRequest.contender)]
-            if contestant.isOver, contestant.entry == clientRequest.entry, !contestant.isLost {
+            if contestant.hasEnded, contestant.entry == clientRequest.entry, !contestant.isLost {
                 violation = violation ?? "c\(clientRequest.contender) has already ended, but its znode was created"
             }
-        case .ofMachine(.makeParents):
+        case .ofMachine(.createParents):
             append(tree.hasParent ? .none : .makeParent, origin: origin)
         case .ofMachine(.delete(let string, let recording)):
             let name = Name(string)
             guard tree.contains(name) else { return reject(.noNode) }
             append(.delete(name, recording: recording), origin: origin)
-        case .ofMachine(.prove(let string, _)):
+        case .ofMachine(.verify(let string, _)):
             tree.contains(Name(string)) ? append(.none, origin: origin) : reject(.noNode)
         case .ofMachine(.flush):
             tree.hasParent ? append(.none, origin: origin) : reject(.noNode)
-        case .ofMachine(.poke(let string)):
+        case .ofMachine(.touch(let string)):
             let name = Name(string)
             tree.contains(name) ? append(.write(name), origin: origin) : reject(.noNode)
         case .ofMachine(.replace(let string, let reader)):
@@ -48,7 +50,8 @@ extension SmallWorld {
             append(
                 .replace(name, .init(name: Name(reader), czxid: zxid, session: clients[client].session)), origin: origin
             )
-        case .ofMachine(.list), .ofMachine(.listAndWatch), .ofMachine(.watch), .ofMachine(.look), .ofMachine(.readNode),
+        case .ofMachine(.list), .ofMachine(.listAndWatch), .ofMachine(.watch), .ofMachine(.readParent),
+            .ofMachine(.readNode),
             .watchParent:
             break
         }
@@ -85,17 +88,19 @@ extension SmallWorld {
         case .removeParent: fireWatch(client, .deleted(.parent), of: .parent)
         default: break
         }
-        if !deletedNames.isEmpty || logged.change.creates { fireWatch(client, .changed(.everybody), of: .everybody) }
-        if case .close(clients[client].session) = logged.change, clients[client].isConnected { return lose(client) }
+        if !deletedNames.isEmpty || logged.change.creates { fireWatch(client, .changed(.children), of: .children) }
+        if case .close(clients[client].session) = logged.change, clients[client].isConnected {
+            return dropConnection(client)
+        }
         guard Int(logged.origin) == client, clients[client].isConnected else { return }
         let clientRequest = servers[client].pending.removeFirst()
         if let failure = logged.failure {
-            clients[client].toClient.append(.answer(clientRequest, .failure(.init(code: failure))))
+            clients[client].toClient.append(.response(clientRequest, .failure(.init(code: failure))))
         } else if case .create(let node) = logged.change {
-            let own = QueueMachine.Own(name: node.name.string, czxid: Int64(node.czxid))
-            clients[client].toClient.append(.answer(clientRequest, .success(.created(own))))
+            let own = QueueMachine.OwnNode(name: node.name.string, czxid: Int64(node.czxid))
+            clients[client].toClient.append(.response(clientRequest, .success(.created(own))))
         } else {
-            clients[client].toClient.append(.answer(clientRequest, .success(.done)))
+            clients[client].toClient.append(.response(clientRequest, .success(.done)))
         }
         respondToReads(client)
     }
@@ -109,21 +114,23 @@ extension SmallWorld {
     private mutating func respondToReads(_ client: Int) {
         while let clientRequest = servers[client].pending.first, !clientRequest.operation.isWrite {
             servers[client].pending.removeFirst()
-            clients[client].toClient.append(.answer(clientRequest, read(clientRequest.operation, client)))
+            clients[client].toClient.append(.response(clientRequest, read(clientRequest.operation, client)))
         }
     }
 
-    private mutating func read(_ operation: Inquiry, _ client: Int) -> Result<Answer, SmallPacket.Refused> {
+    private mutating func read(_ operation: QueueOperation, _ client: Int) -> Result<
+        QueueResponse, SmallPacket.Rejection
+    > {
         let tree = servers[client].tree
         switch operation {
         case .ofMachine(.list) where tree.hasParent: return .success(.names(tree.nodes.map(\.name.string)))
         case .ofMachine(.listAndWatch) where tree.hasParent:
-            if !servers[client].watches.contains(.everybody) { servers[client].watches.append(.everybody) }
+            if !servers[client].watches.contains(.children) { servers[client].watches.append(.children) }
             return .success(.names(tree.nodes.map(\.name.string)))
         case .watchParent where tree.hasParent:
             if !servers[client].watches.contains(.parent) { servers[client].watches.append(.parent) }
             return .success(.done)
-        case .ofMachine(.look) where tree.hasParent:
+        case .ofMachine(.readParent) where tree.hasParent:
             let head = tree.record.flatMap { ContenderName($0.string) }
             return .success(.data(.ours(lastHead: head, permits: permits)))
         case .ofMachine(.watch(let string)):

@@ -12,12 +12,14 @@ extension SmallWorld {
     /// Shares an existing or pending watch if possible. Returns `nil` if a request must be sent or the action is not a
     /// watch.
     mutating func join(_ number: Int, _ action: QueueMachine.Action) -> Sharing? {
-        guard let operation = Inquiry(action), let name = operation.joinable, !contestants[number].machine.isOwn(name)
+        guard let operation = QueueOperation(action), let name = operation.sharableWatchNode,
+            !contestants[number].machine.isOwn(name)
         else {
             return nil
         }
         let client = contestants[number].client
-        let clientRequest = SmallAsk(contender: UInt8(number), entry: contestants[number].entry, operation: operation)
+        let clientRequest = SmallRequest(
+            contender: UInt8(number), entry: contestants[number].entry, operation: operation)
         let isSet = clients[client].watches.contains { $0.name == Name(name) && $0.isCurrent }
         guard isSet || isPending(operation, client) else { return nil }
         note("c\(number) shares the watch on \(name)")
@@ -25,25 +27,27 @@ extension SmallWorld {
         if isSet {
             clients[client].watches.append(.init(clientRequest: clientRequest, name: Name(name)))
         } else if !joinsWatchesTooEarly {
-            clients[client].followers.append(clientRequest)
+            clients[client].watchSharers.append(clientRequest)
         }
-        if isSet, tellsOfWatchesLate {
-            contestants[number].untold.append(operation)
+        if isSet, confirmsWatchesLate {
+            contestants[number].unconfirmedWatches.append(operation)
             return .isPending
         }
         return isSet || joinsWatchesTooEarly ? .isSet(operation.event(.success(.done))) : .isPending
     }
 
-    private func isPending(_ operation: Inquiry, _ client: Int) -> Bool {
+    private func isPending(_ operation: QueueOperation, _ client: Int) -> Bool {
         clients[client].outstanding.contains { $0.operation == operation }
             || clients[client].parked.contains { $0.operation == operation }
     }
 
     /// Passes the response to a watch request on to the contenders that share it. The sender has already received it.
-    mutating func answerFollowers(of operation: Inquiry, _ answer: Result<Answer, RequestFailure>, _ client: Int) {
-        guard let name = operation.joinable, !clients[client].followers.isEmpty else { return }
-        let following = clients[client].followers.filter { $0.operation == operation }
-        clients[client].followers.removeAll { $0.operation == operation }
+    mutating func completeSharedWatches(
+        of operation: QueueOperation, _ answer: Result<QueueResponse, RequestFailure>, _ client: Int
+    ) {
+        guard let name = operation.sharableWatchNode, !clients[client].watchSharers.isEmpty else { return }
+        let following = clients[client].watchSharers.filter { $0.operation == operation }
+        clients[client].watchSharers.removeAll { $0.operation == operation }
         for clientRequest in following {
             if case .success = answer {
                 clients[client].watches.append(.init(clientRequest: clientRequest, name: Name(name)))
@@ -54,10 +58,10 @@ extension SmallWorld {
     }
 
     /// Fails the contenders that share a watch request that ended without a response.
-    mutating func disappointFollowers(_ client: Int) {
-        let all = clients[client].followers
+    mutating func failSharedWatches(_ client: Int) {
+        let all = clients[client].watchSharers
         let lost = all.filter { !isPending($0.operation, client) }
-        clients[client].followers = all.filter { isPending($0.operation, client) }
+        clients[client].watchSharers = all.filter { isPending($0.operation, client) }
         for clientRequest in lost { fail(clientRequest, .connectionLost, isSent: true) }
     }
 }

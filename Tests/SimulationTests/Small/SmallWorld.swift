@@ -15,9 +15,9 @@ struct SmallWorld {
         var clients = [0, 1]
         var breaks = 1
         var expiries = 0
-        var givingUp = 1
+        var cancellations = 1
         var deletions = 0
-        var reapings = 0
+        var pathRemovals = 0
         /// The maximum number of writes by which a server can lag behind the leader.
         var lag = 2
         var hasParent = true
@@ -26,13 +26,13 @@ struct SmallWorld {
         /// The maximum number of writers that downgrade while holding the lock.
         var downgrades = 0
         /// If set, clients skip listing the queue when they know it to be uncontended. See `UncontendedFastPath`.
-        var vacancy: Vacancy.Rules?
+        var fastPath: UncontendedFastPath.InjectedBugs?
         /// Whether the first client starts as if it had just released the lock after an uncontended acquisition.
-        var hasJustLeft = false
+        var startsOnFastPath = false
         /// An injected bug: a watch is treated as set while its request is still pending.
         var joinsWatchesTooEarly = false
         /// An injected bug: other events can overtake the confirmation that a shared watch is set.
-        var tellsOfWatchesLate = false
+        var confirmsWatchesLate = false
         /// Whether contender znodes are readable only by the client that created them.
         var isPrivate = false
         /// Whether to merge states that differ only by a permutation of the clients.
@@ -46,34 +46,34 @@ struct SmallWorld {
         case lapse(UInt8), renew(UInt8), expire(UInt8)
         case delete(Name), reap
         case downgrade(UInt8)
-        case tellOfWatch(UInt8)
+        case confirmWatch(UInt8)
     }
 
-    let rules: QueueRules
+    let injectedBugs: InjectedBugs
     let lag: Int
     /// The total number of permits, if the lock is a semaphore.
     let permits: Int?
     /// Whether clients are interchangeable. This requires that all have the same number of contenders and that no
     /// sequence number is reused.
     let isSymmetric: Bool
-    let vacancyRules: Vacancy.Rules?
+    let fastPathRules: UncontendedFastPath.InjectedBugs?
     let joinsWatchesTooEarly: Bool
-    let tellsOfWatchesLate: Bool
+    let confirmsWatchesLate: Bool
     let isPrivate: Bool
     var tree = SmallTree()
-    var log: [SmallLogged] = []
+    var log: [SmallLogEntry] = []
     var servers: [SmallServer]
     var clients: [SmallClient]
     var contestants: [SmallContestant]
     var expired: [UInt8] = []
-    var deletedByHand: [Name] = []
+    var deletedExternally: [Name] = []
     var zxid: Int16 = 0
     var lastToken: Int16 = 0
     var breaks: Int
     var expiries: Int
-    var givingUp: Int
+    var cancellations: Int
     var deletions: Int
-    var reapings: Int
+    var pathRemovals: Int
     var downgrades: Int
     var violation: String?
     /// The number of grants to contenders that did not list the queue.
@@ -83,23 +83,26 @@ struct SmallWorld {
     /// The trace, which is recorded only when a run is replayed.
     var trace: [String]?
 
-    init(_ bounds: Bounds, rules: QueueRules = .sound) {
-        self.rules = rules
+    init(_ bounds: Bounds, injectedBugs: InjectedBugs = .none) {
+        self.injectedBugs = injectedBugs
         lag = bounds.lag
-        (breaks, expiries, givingUp) = (bounds.breaks, bounds.expiries, bounds.givingUp)
-        (deletions, reapings, downgrades) = (bounds.deletions, bounds.reapings, bounds.downgrades)
+        (breaks, expiries, cancellations) = (bounds.breaks, bounds.expiries, bounds.cancellations)
+        (deletions, pathRemovals, downgrades) = (bounds.deletions, bounds.pathRemovals, bounds.downgrades)
         let count = (bounds.clients.max() ?? 0) + 1
         let each = (0..<count).map { client in bounds.clients.count { $0 == client } }
         isSymmetric =
-            bounds.reapings == 0 && bounds.isSymmetric && Set(each).count == 1 && Set(bounds.policies).count < 2
-        clients = (0..<count).map { SmallClient(session: UInt8($0), vacancy: bounds.vacancy.map { Vacancy($0) }) }
+            bounds.pathRemovals == 0 && bounds.isSymmetric && Set(each).count == 1 && Set(bounds.policies).count < 2
+        clients = (0..<count).map {
+            SmallClient(session: UInt8($0), fastPath: bounds.fastPath.map { UncontendedFastPath($0) })
+        }
         contestants = bounds.clients.enumerated().map { index, client in
             let policy = bounds.policies.isEmpty ? .exclusive : bounds.policies[index]
             return SmallContestant(
-                machine: QueueMachine(onlyIfAvailable: false, policy: policy, rules: rules), client: client)
+                machine: QueueMachine(onlyIfAvailable: false, policy: policy, injectedBugs: injectedBugs),
+                client: client)
         }
-        vacancyRules = bounds.vacancy
-        (joinsWatchesTooEarly, tellsOfWatchesLate) = (bounds.joinsWatchesTooEarly, bounds.tellsOfWatchesLate)
+        fastPathRules = bounds.fastPath
+        (joinsWatchesTooEarly, confirmsWatchesLate) = (bounds.joinsWatchesTooEarly, bounds.confirmsWatchesLate)
         isPrivate = bounds.isPrivate
         permits = bounds.policies.first?.permits
         servers = Array(repeating: SmallServer(), count: count)
@@ -107,7 +110,7 @@ struct SmallWorld {
             tree.hasParent = true
             for index in servers.indices { servers[index].tree.hasParent = true }
         }
-        if bounds.hasJustLeft { setUpRecentRelease() }
+        if bounds.startsOnFastPath { setUpRecentRelease() }
     }
 
     /// Sets up the state in which the first client has created and deleted the first znode, and has watched the lock
@@ -115,14 +118,14 @@ struct SmallWorld {
     private mutating func setUpRecentRelease() {
         tree.nextSequence = 1
         for index in servers.indices { servers[index].tree.nextSequence = 1 }
-        _ = clients[0].vacancy?.made(0, last: 0)
-        if let attempt = clients[0].vacancy?.wantsWatch() {
+        _ = clients[0].fastPath?.recordCreate(sequence: 0, through: 0)
+        if let attempt = clients[0].fastPath?.requestWatchIfNeeded() {
             servers[0].watches.append(.parent)
-            let clientRequest = SmallAsk(contender: 0, entry: 0, operation: .watchParent(attempt: attempt))
+            let clientRequest = SmallRequest(contender: 0, entry: 0, operation: .watchParent(attempt: attempt))
             clients[0].watches.append(.init(clientRequest: clientRequest, name: .parent))
-            clients[0].vacancy?.watchIsSet(attempt)
+            clients[0].fastPath?.recordWatchSet(attempt)
         }
-        clients[0].vacancy?.left(0)
+        clients[0].fastPath?.recordDelete(sequence: 0)
     }
 
     // MARK: Enabled steps
@@ -134,10 +137,10 @@ struct SmallWorld {
             let number = UInt8(index)
             if !contestant.hasEntered { steps.append(.enter(number)) }
             if contestant.isInBody { steps.append(.endBody(number)) }
-            if !contestant.untold.isEmpty { steps.append(.tellOfWatch(number)) }
+            if !contestant.unconfirmedWatches.isEmpty { steps.append(.confirmWatch(number)) }
             for (index, pause) in contestant.pauses.enumerated() {
                 // This pause is long enough to outlast any writes still in flight from a lost connection.
-                if pause.pause == .untilStragglersAreGone, !clients[contestant.client].stragglers.isEmpty { continue }
+                if pause.pause == .untilStaleRequestsExpire, !clients[contestant.client].stragglers.isEmpty { continue }
                 steps.append(.pause(number, index))
             }
         }
@@ -172,10 +175,10 @@ struct SmallWorld {
             if expiries > 0, client.leaseIsValid { steps.append(.lapse(number)) }
             if !client.leaseIsValid, mayWrite { steps.append(.expire(number)) }
         }
-        if givingUp > 0 {
+        if cancellations > 0 {
             for (index, contestant) in contestants.enumerated() where contestant.hasEntered {
-                if !contestant.isInBody, !contestant.hasEndedBody, contestant.machine.departure == nil,
-                    !contestant.isOver
+                if !contestant.isInBody, !contestant.hasEndedBody, contestant.machine.exitReason == nil,
+                    !contestant.hasEnded
                 {
                     steps.append(.giveUp(UInt8(index)))
                 }
@@ -188,7 +191,7 @@ struct SmallWorld {
                 if contestant.machine.replacement == nil { steps.append(.downgrade(UInt8(index))) }
             }
         }
-        if reapings > 0, mayWrite, tree.hasParent, tree.nodes.isEmpty, tree.nextSequence > 0 { steps.append(.reap) }
+        if pathRemovals > 0, mayWrite, tree.hasParent, tree.nodes.isEmpty, tree.nextSequence > 0 { steps.append(.reap) }
         return steps
     }
 
@@ -197,7 +200,7 @@ struct SmallWorld {
         switch step {
         case .enter(let number): enter(Int(number))
         case .giveUp(let number):
-            givingUp -= 1
+            cancellations -= 1
             post(Int(number), .giveUp(.cancelled))
         case .endBody(let number): endBody(Int(number))
         case .pause(let number, let index):
@@ -208,14 +211,14 @@ struct SmallWorld {
         case .deliver(let number): deliver(Int(number))
         case .cut(let number):
             breaks -= 1
-            lose(Int(number))
+            dropConnection(Int(number))
         case .straggle(let number):
             let clientRequest = clients[Int(number)].stragglers.removeFirst()
             commit(clientRequest.operation, clientRequest, of: Int(number), isStraggler: true)
         case .reconnect(let number, let isCatchingUp): reconnect(Int(number), isCatchingUp)
         case .lapse(let number):
             expiries -= 1
-            lapse(Int(number))
+            expireLease(Int(number))
         case .renew(let number): clients[Int(number)].leaseIsValid = true
         case .expire(let number):
             let session = clients[Int(number)].session
@@ -223,16 +226,16 @@ struct SmallWorld {
             append(.close(session: session))
         case .delete(let name):
             deletions -= 1
-            deletedByHand.append(name)
+            deletedExternally.append(name)
             append(.delete(name, recording: false))
         case .reap:
-            reapings -= 1
+            pathRemovals -= 1
             append(.removeParent)
         case .downgrade(let number):
             downgrades -= 1
             post(Int(number), .downgrade)
-        case .tellOfWatch(let number):
-            let operation = contestants[Int(number)].untold.removeFirst()
+        case .confirmWatch(let number):
+            let operation = contestants[Int(number)].unconfirmedWatches.removeFirst()
             post(Int(number), operation.event(.success(.done)))
         }
         trim()
@@ -247,13 +250,13 @@ struct SmallWorld {
 
     /// Returns a violation if no messages are in flight, only bodies are still running, and a contender is waiting
     /// although it is eligible for the lock.
-    func verdictInPeace(_ steps: [Step]) -> String? {
+    func violationWhenQuiescent(_ steps: [Step]) -> String? {
         for step in steps {
             guard case .endBody = step else { return nil }
         }
-        for (index, contestant) in contestants.enumerated() where !contestant.isInBody && !contestant.isOver {
+        for (index, contestant) in contestants.enumerated() where !contestant.isInBody && !contestant.hasEnded {
             guard let node = tree.nodes.first(where: { Int($0.name.contender) == index }) else { continue }
-            if inTheWay(of: contestant.machine.policy, node.name) == nil {
+            if blocker(of: contestant.machine.policy, node.name) == nil {
                 return "c\(index) waits, although it is its turn"
             }
         }
@@ -262,7 +265,7 @@ struct SmallWorld {
 
     /// Returns a znode ahead of `name` that conflicts with `policy`. The rule is implemented independently of the
     /// production code.
-    func inTheWay(of policy: QueuePolicy, _ name: Name, passing: (SmallTree.Node) -> Bool = { _ in false }) -> Name? {
+    func blocker(of policy: QueuePolicy, _ name: Name, passing: (SmallTree.Node) -> Bool = { _ in false }) -> Name? {
         let ahead = tree.nodes.filter { $0.name.sequence < name.sequence && !passing($0) }.map(\.name)
         switch policy.claim {
         case .exclusive, .write: return ahead.first
@@ -274,8 +277,8 @@ struct SmallWorld {
     }
 
     /// The violation, if any, in a state in which only faults can still occur.
-    var verdictAtRest: String? {
-        for (index, contestant) in contestants.enumerated() where !contestant.isOver {
+    var terminalViolation: String? {
+        for (index, contestant) in contestants.enumerated() where !contestant.hasEnded {
             return "c\(index) is stuck in \(contestant.machine.phase)"
         }
         return tree.nodes.isEmpty ? nil : "znodes left behind: \(tree.nodes.map(\.name.string))"

@@ -5,13 +5,13 @@ import ZooKeeper
 
 /// Compares the responses, events and data trees of the two models.
 extension Twin {
-    mutating func differ(_ text: String) {
+    mutating func reportDifference(_ text: String) {
         difference = difference ?? text
     }
 
     mutating func deliver(_ number: Int, _ packet: SmallPacket?) {
         comparisons += 1
-        guard let packet else { return differ("the small world has no packet to deliver") }
+        guard let packet else { return reportDifference("the small world has no packet to deliver") }
         if case .deleted(let name) = packet, let index = clients[number].events.firstIndex(of: name.string) {
             clients[number].events.remove(at: index)
             return
@@ -24,32 +24,33 @@ extension Twin {
                 clients[number].events.append(String(event.path.name))
             case (.event(let event), .changed(.parent)) where event.kind == .dataChanged && event.path == World.path:
                 return
-            case (.answer(let request, _, let result), .answer(let clientRequest, let ours)):
+            case (.response(let request, _, let result), .response(let clientRequest, let ours)):
                 return compare(number, requests[request], clientRequest, result, ours)
             case (.watchesSet, _): continue
             default:
-                return differ(
+                return reportDifference(
                     "client \(number) receives \(theirs) from the ensemble, but \(packet) from the small world")
             }
         }
-        differ("client \(number) receives nothing from the ensemble, but \(packet) from the small world")
+        reportDifference("client \(number) receives nothing from the ensemble, but \(packet) from the small world")
     }
 
     private mutating func compare(
-        _ number: Int, _ expected: SmallAsk?, _ clientRequest: SmallAsk, _ theirs: Result<Reply, Refusal>,
-        _ ours: Result<Answer, SmallPacket.Refused>
+        _ number: Int, _ expected: SmallRequest?, _ clientRequest: SmallRequest,
+        _ theirs: Result<Reply, TransportError>,
+        _ ours: Result<QueueResponse, SmallPacket.Rejection>
     ) {
         guard let expected,
             (expected.contender, expected.entry, expected.operation) == (
                 clientRequest.contender, clientRequest.entry, clientRequest.operation
             )
         else {
-            return differ(
+            return reportDifference(
                 "client \(number) receives the response to \(String(describing: expected)) instead of \(clientRequest)")
         }
-        var theirs = theirs.map { Answer($0, in: clients[number].session) }
+        var theirs = theirs.map { QueueResponse($0, in: clients[number].session) }
         // As in `World`, a single create is enough for the lock path, and an existing path counts as success.
-        if case .ofMachine(.makeParents) = clientRequest.operation, case .failure(let refusal) = theirs,
+        if case .ofMachine(.createParents) = clientRequest.operation, case .failure(let refusal) = theirs,
             refusal.code == .nodeExists
         {
             theirs = .success(.done)
@@ -62,7 +63,7 @@ extension Twin {
             // A known token must always map to the same ensemble token, and a new token must be larger than all earlier
             // ones.
             if let known = tokens[ours.czxid] {
-                return known == theirs.czxid ? () : differ("the tokens differ for \(ours)")
+                return known == theirs.czxid ? () : reportDifference("the tokens differ for \(ours)")
             }
             tokens[ours.czxid] = theirs.czxid
         case (.success(.names(let theirs)), .success(.names(let ours))) where Set(theirs) == Set(ours): return
@@ -70,7 +71,7 @@ extension Twin {
         case (.success(.node(let token, let isTheirs)), .success(.node(let czxid, let isOurs)))
         where isTheirs == isOurs && tokens[czxid, default: token] == token: return
         default:
-            differ(
+            reportDifference(
                 "c\(clientRequest.contender) sent \(clientRequest.operation): the ensemble returned \(theirs), the small world \(ours)"
             )
         }
@@ -83,7 +84,7 @@ extension Twin {
             while let packet = model.deliver(.toClient(clients[number].connection)) {
                 if packet != .watchesSet { events.append("\(packet)") }
             }
-            if !events.isEmpty { differ("client \(number) receives \(events) only from the ensemble") }
+            if !events.isEmpty { reportDifference("client \(number) receives \(events) only from the ensemble") }
         }
     }
 
@@ -99,20 +100,24 @@ extension Twin {
     private mutating func compare(_ theirs: DataTree, _ ours: SmallTree, _ context: String) {
         let parent = theirs.nodes[World.path]
         guard (parent != nil) == ours.hasParent else {
-            return differ("\(context): the lock path exists in only one model")
+            return reportDifference("\(context): the lock path exists in only one model")
         }
         let names = parent?.children.map { String($0.name) }.sorted() ?? []
         guard names == ours.nodes.map(\.name.string).sorted() else {
-            return differ(
+            return reportDifference(
                 "\(context) has \(names) in the ensemble, but \(ours.nodes.map(\.name.string).sorted()) in the small world"
             )
         }
         for node in ours.nodes {
             let owner = theirs.nodes[World.path.appending(unchecked: node.name.string)]?.stat.ephemeralOwner
-            if owner != sessions[node.session] { differ("\(context): the owners differ for \(node.name.string)") }
+            if owner != sessions[node.session] {
+                reportDifference("\(context): the owners differ for \(node.name.string)")
+            }
         }
         guard let parent else { return }
         let head = ours.record.flatMap { ContenderName($0.string) }
-        if ParentData(parent.data) != .ours(lastHead: head) { differ("\(context): the parent's data differs") }
+        if ParentData(parent.data) != .ours(lastHead: head) {
+            reportDifference("\(context): the parent's data differs")
+        }
     }
 }

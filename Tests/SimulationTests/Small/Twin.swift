@@ -25,7 +25,7 @@ struct Twin {
     let leader = MemberID(0)
     private var lastNumber = 0
     private var externalConnection: ConnectionID?
-    var requests: [Int: SmallAsk] = [:]
+    var requests: [Int: SmallRequest] = [:]
     /// Maps the small world's tokens to the ensemble's.
     var tokens: [Int64: Int64] = [:]
     var sessions: [UInt8: Int64] = [:]
@@ -57,7 +57,7 @@ struct Twin {
             sendExternally(.create(World.path, data: ParentData.empty, mode: .container, acl: [.open]))
             for number in clients.indices { catchUp(number) }
         }
-        if bounds.hasJustLeft { setUpRecentRelease() }
+        if bounds.startsOnFastPath { setUpRecentRelease() }
     }
 
     /// Sets up the state in which the first znode has been created and deleted, and the first client watches the lock
@@ -80,7 +80,7 @@ struct Twin {
         let before = small
         small.take(step)
         switch step {
-        case .enter, .giveUp, .endBody, .pause, .lapse, .renew, .downgrade, .tellOfWatch: break
+        case .enter, .giveUp, .endBody, .pause, .lapse, .renew, .downgrade, .confirmWatch: break
         case .serve(let number): serve(Int(number), before.clients[Int(number)].toServer.first)
         case .apply(let number): apply(Int(number), wasConnected: before.clients[Int(number)].isConnected)
         case .deliver(let number): deliver(Int(number), before.clients[Int(number)].toClient.first)
@@ -101,7 +101,7 @@ struct Twin {
         compareTrees(after: step)
     }
 
-    private mutating func serve(_ number: Int, _ clientRequest: SmallAsk?) {
+    private mutating func serve(_ number: Int, _ clientRequest: SmallRequest?) {
         model.deliver(.toMember(clients[number].connection))
         guard clientRequest?.operation.isWrite == true else { return }
         forward(from: clients[number].member)
@@ -129,14 +129,14 @@ struct Twin {
         if small.clients[number].session != before.session {
             // The session has expired, and a new one starts immediately.
             if open(number, session: clients[number].session) != .expired {
-                differ("client \(number) reconnected with an expired session, but the ensemble accepted it")
+                reportDifference("client \(number) reconnected with an expired session, but the ensemble accepted it")
             }
             connect(number)
         } else {
             let packet = open(number, session: clients[number].session)
             if case .connected(clients[number].session, _)? = packet {
             } else {
-                differ("client \(number) tried to reconnect, but received \(String(describing: packet))")
+                reportDifference("client \(number) tried to reconnect, but received \(String(describing: packet))")
             }
             let names = Set(before.watches.map(\.name.string)).sorted()
             let zxid = model.members[clients[number].member]?.tree.lastZxid ?? 0
@@ -154,7 +154,7 @@ struct Twin {
     /// Opens a new session.
     private mutating func connect(_ number: Int) {
         guard case .connected(let session, _)? = open(number, session: 0) else {
-            return differ("client \(number) could not open a session")
+            return reportDifference("client \(number) could not open a session")
         }
         clients[number].session = session
         sessions[small.clients[number].session] = session
@@ -224,7 +224,7 @@ struct Twin {
             settle()
             externalConnection = newConnection
         }
-        guard let externalConnection else { return differ("the leader did not accept a connection") }
+        guard let externalConnection else { return reportDifference("the leader did not accept a connection") }
         model.send(.request(number: 0, request), on: externalConnection)
         model.deliver(.toMember(externalConnection))
         committed()

@@ -26,13 +26,13 @@ struct TurnServer {
 
     var names: [String] { nodes.map(\.name) }
 
-    mutating func create(_ prefix: String, session: Int) -> (own: QueueMachine.Own, fired: [Watcher]) {
+    mutating func create(_ prefix: String, session: Int) -> (own: QueueMachine.OwnNode, fired: [Watcher]) {
         zxid += 1
         let digits = String(sequence)
         sequence += 1
         let name = prefix + String(repeating: "0", count: 10 - digits.count) + digits
         nodes.append(Node(name: name, czxid: zxid, session: session))
-        return (QueueMachine.Own(name: name, czxid: zxid), fire { $0.name == nil })
+        return (QueueMachine.OwnNode(name: name, czxid: zxid), fire { $0.name == nil })
     }
 
     /// - Returns: The watchers that fired, or `nil` if the znode does not exist.

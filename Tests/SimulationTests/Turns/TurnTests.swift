@@ -9,15 +9,15 @@ extension SimulationTests {
         enum Mutation: String, CaseIterable, Sendable {
             case ignoresTheBound, grantsAfterTheLoss, forgetsWaiters, turnNotRaised, forgetsTheEntry, lingersOn
 
-            var rules: TurnRules {
-                var rules = TurnRules()
+            var rules: InjectedTurnBugs {
+                var rules = InjectedTurnBugs()
                 switch self {
-                case .ignoresTheBound: rules.ignoresBound = true
+                case .ignoresTheBound: rules.ignoresMaxConsecutive = true
                 case .grantsAfterTheLoss: rules.grantsAfterLoss = true
-                case .forgetsWaiters: rules.forgetsWaiters = true
-                case .turnNotRaised: rules.keepsTurn = true
-                case .forgetsTheEntry: rules.forgetsEntry = true
-                case .lingersOn: rules.lingersOn = true
+                case .forgetsWaiters: rules.strandsWaiters = true
+                case .turnNotRaised: rules.reusesFencingToken = true
+                case .forgetsTheEntry: rules.leaksQueueEntry = true
+                case .lingersOn: rules.lingersDespiteContenders = true
                 }
                 return rules
             }
@@ -27,7 +27,7 @@ extension SimulationTests {
             var (grants, losses, withdrawals) = (0, 0, 0)
             let seeds = Budget.seed.map { $0..<$0 + 1 } ?? Budget.seeds ?? 1..<(Budget.isFull ? 20_001 : 301)
             for seed in seeds {
-                var world = TurnWorld(seed: seed, rules: .sound)
+                var world = TurnWorld(seed: seed, rules: .none)
                 let violations = world.run()
                 (grants, losses, withdrawals) = (
                     grants + world.grants, losses + world.losses, withdrawals + world.withdrawals

@@ -5,16 +5,16 @@ import ZooKeeper
 extension TurnWorld {
     // MARK: Tasks
 
-    mutating func ask(_ number: Int, _ task: Int) {
+    mutating func requestTurn(_ number: Int, _ task: Int) {
         let tries = random.chance(10)
-        switch processes[number].machine.ask(task, mayWait: !tries) {
-        case .taken(let turn): began(number, task, turn)
+        switch processes[number].machine.request(task, mayWait: !tries) {
+        case .taken(let turn): recordTurnStart(number, task, turn)
         case .waits(let ticket, _):
             processes[number].tasks[task] = .waiting(ticket: ticket)
             processes[number].line.append(task)
-        case .refused: processes[number].roundsLeft[task] -= 1
+        case .rejected: processes[number].roundsLeft[task] -= 1
         }
-        carryOut(number)
+        perform(number)
     }
 
     mutating func leave(_ number: Int, _ task: Int) {
@@ -26,7 +26,7 @@ extension TurnWorld {
         }
         processes[number].line.removeAll { $0 == task }
         withdrawals += 1
-        carryOut(number)
+        perform(number)
     }
 
     mutating func end(_ number: Int, _ task: Int) {
@@ -34,7 +34,7 @@ extension TurnWorld {
         processes[number].lost.remove(turn)
         finishRound(number, task)
         processes[number].machine.ended(turn, at: now)
-        carryOut(number)
+        perform(number)
     }
 
     private mutating func finishRound(_ number: Int, _ task: Int) {
@@ -44,9 +44,9 @@ extension TurnWorld {
 
     // MARK: Turn machine actions
 
-    mutating func carryOut(_ number: Int) {
+    mutating func perform(_ number: Int) {
         while case let actions = processes[number].machine.takeActions(), !actions.isEmpty {
-            for action in actions { carryOut(number, action) }
+            for action in actions { perform(number, action) }
         }
     }
 
@@ -54,9 +54,9 @@ extension TurnWorld {
         World.uuid(number, entry: node << 16 | processes[number].session)
     }
 
-    private mutating func carryOut(_ number: Int, _ action: Machine.Action) {
+    private mutating func perform(_ number: Int, _ action: Machine.Action) {
         switch action {
-        case .grant(let task, let turn): began(number, task, turn)
+        case .grant(let task, let turn): recordTurnStart(number, task, turn)
         case .lose(let turn, _):
             losses += 1
             processes[number].lost.insert(turn)
@@ -66,7 +66,7 @@ extension TurnWorld {
         case .withdraw(let node, let task):
             processes[number].leaving[node] = task
             post(number, node, .giveUp(.cancelled))
-        case .giveBack(let node):
+        case .release(let node):
             if case .held(let own, _) = processes[number].contenders[node]?.phase {
                 processes[number].previous = own.name
             }
@@ -76,10 +76,10 @@ extension TurnWorld {
                 finishRound(number, task)
                 processes[number].line.removeAll { $0 == task }
             }
-        case .refuse(let task):
+        case .reject(let task):
             finishRound(number, task)
             processes[number].line.removeAll { $0 == task }
-        case .look(let node): processes[number].requests.append(.look(node: node))
+        case .listQueue(let node): processes[number].requests.append(.checkQueue(node: node))
         case .wake(let due): processes[number].wakes.append(due)
         }
     }
@@ -88,30 +88,31 @@ extension TurnWorld {
 
     mutating func post(_ number: Int, _ node: Int, _ event: QueueMachine.Event) {
         // Once its lease has expired, a process is granted nothing until it has a new session.
-        let isValid = !processes[number].isDoomed
+        let isValid = !processes[number].leaseHasExpired
         let actions = processes[number].contenders[node]?.handle(event, leaseIsValid: isValid) ?? []
-        for action in actions { carryOut(number, node, action) }
+        for action in actions { perform(number, node, action) }
     }
 
-    private mutating func carryOut(_ number: Int, _ node: Int, _ action: QueueMachine.Action) {
+    private mutating func perform(_ number: Int, _ node: Int, _ action: QueueMachine.Action) {
         switch action {
-        case .create, .list, .listAndWatch, .watch, .look, .delete, .prove, .flush, .readNode, .makeParents, .poke,
+        case .create, .list, .listAndWatch, .watch, .readParent, .delete, .verify, .flush, .readNode, .createParents,
+            .touch,
             .replace:
-            processes[number].requests.append(.ask(node: node, action))
-        case .tellPosition(_, let view):
+            processes[number].requests.append(.action(node: node, action))
+        case .notifyPosition(_, let view):
             let isOwn = view.predecessor.map { $0.string == processes[number].previous } ?? false
             if view.ahead - (isOwn ? 1 : 0) > 0 { processes[number].hasWaited.insert(node) }
         case .grant(let own):
             let hasWaited = processes[number].hasWaited.contains(node)
             (processes[number].turns, processes[number].uncounted) = (0, hasWaited ? 0 : nil)
-            processes[number].isTold = false
+            processes[number].knowsOfWaiters = false
             processes[number].machine.granted(node, czxid: own.czxid, hasWaited: hasWaited)
             settled(number, node)
         case .lose(let reason):
             processes[number].machine.lost(node, reason)
-            carryOut(number)
-        case .depart(let departure, _):
-            processes[number].machine.departed(node, isTaken: departure == .unavailable)
+            perform(number)
+        case .reportExit(let departure, _):
+            processes[number].machine.entryFailed(node, isTaken: departure == .unavailable)
             settled(number, node)
         case .yield(let own):
             for other in processes[number].contenders.keys.sorted()
@@ -122,29 +123,29 @@ extension TurnWorld {
             post(number, node, .enter(uuid: uuid(number, node), isConnected: true))
         case .end: processes[number].contenders[node] = nil
         case .pause(_, let step): post(number, node, .paused(step: step))
-        case .tellDowngrade, .tellRevocation, .leaveBehind, .cannotPoke, .displaced: break
+        case .notifyDowngrade, .notifyRevocation, .reportOrphan, .reportTouchFailure, .positionLost: break
         }
     }
 
     /// Finishes the withdrawal of the last waiting task, which was waiting for this grant or departure.
     private mutating func settled(_ number: Int, _ node: Int) {
-        carryOut(number)
+        perform(number)
         if let task = processes[number].leaving.removeValue(forKey: node) { finishRound(number, task) }
     }
 
     // MARK: The server
 
     mutating func serve(_ number: Int) {
-        guard !processes[number].isOver else { return processes[number].requests = [] }
+        guard !processes[number].sessionHasExpired else { return processes[number].requests = [] }
         let session = processes[number].session
         switch processes[number].requests.removeFirst() {
-        case .look(let node):
+        case .checkQueue(let node):
             // List the children and set the watch in one step. Our znode may already have been deleted.
             _ = server.watch(.init(process: number, session: session, node: node, name: nil))
-            processes[number].answers.append(.look(node: node, isAlone: server.names.count <= 1))
-        case .ask(let node, let action):
+            processes[number].responses.append(.checkQueue(node: node, isAlone: server.names.count <= 1))
+        case .action(let node, let action):
             guard let event = answer(number, session, node, action) else { return }
-            processes[number].answers.append(.event(node: node, event))
+            processes[number].responses.append(.event(node: node, event))
         }
     }
 
@@ -154,58 +155,59 @@ extension TurnWorld {
         switch action {
         case .create(let prefix):
             let (own, fired) = server.create(prefix, session: session)
-            tell(fired)
+            notify(fired)
             return .created(.success(own))
         case .list(let step): return .listed(step: step, .success(QueueListing(server.names)))
         case .watch(let name):
             let exists = server.watch(.init(process: number, session: session, node: node, name: name))
             return .watched(name, exists ? .success(()) : .failure(RequestFailure(.noNode)))
-        case .look(let step): return .looked(step: step, .success(ParentData(server.data)))
-        case .prove(let own, let step):
+        case .readParent(let step): return .parentRead(step: step, .success(ParentData(server.data)))
+        case .verify(let own, let step):
             let exists = server.names.contains(own.name)
-            return .proved(step: step, exists ? .success(()) : .failure(RequestFailure(.noNode)))
+            return .verified(step: step, exists ? .success(()) : .failure(RequestFailure(.noNode)))
         case .delete(let name, let recording):
             guard let fired = server.delete(name, recording: recording) else {
                 return .deleted(name: name, .failure(RequestFailure(.noNode)))
             }
-            tell(fired)
+            notify(fired)
             return .deleted(name: name, .success(()))
         default:
-            blame("unexpected request in this simulation: \(action)")
+            report("unexpected request in this simulation: \(action)")
             return nil
         }
     }
 
     /// Queues the watch events, so that they are delivered before any later responses.
-    mutating func tell(_ fired: [TurnServer.Watcher]) {
+    mutating func notify(_ fired: [TurnServer.Watcher]) {
         for watcher in fired
-        where processes[watcher.process].session == watcher.session && !processes[watcher.process].isOver {
-            let answer: Answer =
+        where processes[watcher.process].session == watcher.session && !processes[watcher.process].sessionHasExpired {
+            let answer: Response =
                 watcher.name.map { .event(node: watcher.node, .changed($0, .deleted)) }
-                ?? .look(node: watcher.node, isAlone: false)
-            processes[watcher.process].answers.append(answer)
+                ?? .checkQueue(node: watcher.node, isAlone: false)
+            processes[watcher.process].responses.append(answer)
         }
     }
 
-    mutating func hear(_ number: Int) {
-        switch processes[number].answers.removeFirst() {
+    mutating func receive(_ number: Int) {
+        switch processes[number].responses.removeFirst() {
         case .event(let node, let event): post(number, node, event)
-        case .look(let node, let isAlone):
+        case .checkQueue(let node, let isAlone):
             if case .held(node, _) = processes[number].machine.node, !isAlone {
-                processes[number].isTold = true
+                processes[number].knowsOfWaiters = true
                 // The turn in progress is the first one that counts towards the limit.
                 let before = processes[number].turns - (processes[number].machine.holder == nil ? 0 : 1)
                 processes[number].uncounted = processes[number].uncounted ?? before
             }
-            isAlone ? processes[number].machine.sawNobody(node) : processes[number].machine.sawOthers(node)
+            isAlone
+                ? processes[number].machine.foundNoContenders(node) : processes[number].machine.foundContenders(node)
         case .sessionEnded:
             processes[number].session += 1000
             processes[number].requests = []
-            (processes[number].isDoomed, processes[number].isOver) = (false, false)
+            (processes[number].leaseHasExpired, processes[number].sessionHasExpired) = (false, false)
             for node in processes[number].contenders.keys.sorted() {
                 post(number, node, .sessionEnded(.sessionExpired))
             }
         }
-        carryOut(number)
+        perform(number)
     }
 }

@@ -11,13 +11,13 @@ struct TurnWorld {
     typealias Machine = TurnMachine<Int>
 
     enum Request {
-        case ask(node: Int, QueueMachine.Action)
-        case look(node: Int)
+        case action(node: Int, QueueMachine.Action)
+        case checkQueue(node: Int)
     }
 
-    enum Answer {
+    enum Response {
         case event(node: Int, QueueMachine.Event)
-        case look(node: Int, isAlone: Bool)
+        case checkQueue(node: Int, isAlone: Bool)
         case sessionEnded
     }
 
@@ -33,7 +33,7 @@ struct TurnWorld {
         var session: Int
         var contenders: [Int: QueueMachine] = [:]
         var requests: [Request] = []
-        var answers: [Answer] = []
+        var responses: [Response] = []
         var tasks: [Task] = []
         var roundsLeft: [Int] = []
         var previous: String?
@@ -43,16 +43,16 @@ struct TurnWorld {
         var lost: Set<Machine.Turn> = []
         var wakes: [Duration] = []
         /// Whether the lease has expired, which means that the session is about to expire too.
-        var isDoomed = false
+        var leaseHasExpired = false
         /// Whether the session has expired. Its remaining requests get no response.
-        var isOver = false
+        var sessionHasExpired = false
         /// The number of turns taken with the current znode, and (below) how many of them do not count towards the
         /// limit.
         var turns = 0
         /// How many of those turns came before the first one that counts towards the limit.
         var uncounted: Int?
         /// Whether the process has been notified that other contenders are in the queue.
-        var isTold = false
+        var knowsOfWaiters = false
         var line: [Int] = []
     }
 
@@ -69,7 +69,7 @@ struct TurnWorld {
     private var nextSession = 0
     private var faults: Int
 
-    init(seed: UInt64, rules: TurnRules) {
+    init(seed: UInt64, rules: InjectedTurnBugs) {
         random = SplitMix(seed: seed)
         maxConsecutive = 1 + random.below(5)
         faults = random.below(4)
@@ -79,7 +79,7 @@ struct TurnWorld {
             // Start some processes close to the maximum turn number.
             let first = random.chance(10) ? UInt32.max - UInt32(random.below(5)) : 1
             var process = Process(
-                machine: Machine(maxConsecutive: maxConsecutive, linger: linger, firstTurn: first, rules: rules),
+                machine: Machine(maxConsecutive: maxConsecutive, linger: linger, firstTurn: first, injectedBugs: rules),
                 session: nextSession)
             nextSession += 1
             process.tasks = Array(repeating: .idle, count: 1 + random.below(5))
@@ -94,22 +94,22 @@ struct TurnWorld {
         while violations.isEmpty, step() {
             steps += 1
             if steps > 60_000 {
-                blame("not finished after 60,000 steps")
+                report("not finished after 60,000 steps")
                 break
             }
         }
         guard violations.isEmpty else { return violations }
         for (number, process) in processes.enumerated() {
             if process.roundsLeft.contains(where: { $0 > 0 }) || process.tasks.contains(where: { $0 != .idle }) {
-                blame("tasks of process \(number) never finish")
+                report("tasks of process \(number) never finish")
             }
-            if process.machine.node != .none { blame("process \(number) keeps its znode") }
+            if process.machine.node != .none { report("process \(number) keeps its znode") }
         }
-        if !server.names.isEmpty { blame("left behind: \(server.names)") }
+        if !server.names.isEmpty { report("left behind: \(server.names)") }
         return violations
     }
 
-    mutating func blame(_ violation: String) { violations.append(violation) }
+    mutating func report(_ violation: String) { violations.append(violation) }
 
     // MARK: Scheduling
 
@@ -119,11 +119,11 @@ struct TurnWorld {
         for number in processes.indices {
             let process = processes[number]
             if !process.requests.isEmpty { moves.append { $0.serve(number) } }
-            if !process.answers.isEmpty { moves.append { $0.hear(number) } }
-            if process.isDoomed, !process.isOver { moves.append { $0.expire(number) } }
+            if !process.responses.isEmpty { moves.append { $0.receive(number) } }
+            if process.leaseHasExpired, !process.sessionHasExpired { moves.append { $0.expire(number) } }
             for (task, state) in process.tasks.enumerated() {
                 switch state {
-                case .idle where process.roundsLeft[task] > 0: moves.append { $0.ask(number, task) }
+                case .idle where process.roundsLeft[task] > 0: moves.append { $0.requestTurn(number, task) }
                 case .waiting where random.chance(1): moves.append { $0.leave(number, task) }
                 case .holding: moves.append { $0.end(number, task) }
                 default: break
@@ -131,7 +131,7 @@ struct TurnWorld {
             }
         }
         if faults > 0, random.chance(3), let number = random.element(of: Array(processes.indices)),
-            !processes[number].isDoomed
+            !processes[number].leaseHasExpired
         {
             faults -= 1
             expireLease(number)
@@ -155,21 +155,21 @@ struct TurnWorld {
         guard let index = processes[number].wakes.firstIndex(of: due) else { return }
         processes[number].wakes.remove(at: index)
         processes[number].machine.woken(at: now)
-        carryOut(number)
+        perform(number)
     }
 
     /// Expires the lease ahead of the session, so that the holder stops in time.
     private mutating func expireLease(_ number: Int) {
-        processes[number].isDoomed = true
+        processes[number].leaseHasExpired = true
         for node in processes[number].contenders.keys.sorted() { post(number, node, .leaseEnded(.leaseExpired)) }
-        carryOut(number)
+        perform(number)
     }
 
     private mutating func expire(_ number: Int) {
         let fired = server.expire(processes[number].session)
-        (processes[number].requests, processes[number].answers) = ([], [.sessionEnded])
-        tell(fired)
-        processes[number].isOver = true
+        (processes[number].requests, processes[number].responses) = ([], [.sessionEnded])
+        notify(fired)
+        processes[number].sessionHasExpired = true
     }
 
     // MARK: Invariants
@@ -178,33 +178,33 @@ struct TurnWorld {
         var holders = 0
         for (number, process) in processes.enumerated() {
             for case .holding(let turn) in process.tasks where !process.lost.contains(turn) { holders += 1 }
-            if process.machine.line.isEmpty, case .entering = process.machine.node {
-                blame("process \(number) is entering the queue, but none of its tasks is waiting")
+            if process.machine.waiters.isEmpty, case .entering = process.machine.node {
+                report("process \(number) is entering the queue, but none of its tasks is waiting")
             }
-            if process.machine.line.isEmpty, process.machine.holder == nil, process.isTold,
+            if process.machine.waiters.isEmpty, process.machine.holder == nil, process.knowsOfWaiters,
                 case .held = process.machine.node
             {
-                blame("process \(number) keeps an unused lock although it knows that others are waiting")
+                report("process \(number) keeps an unused lock although it knows that others are waiting")
             }
         }
-        if holders > 1 { blame("\(holders) tasks hold the lock at the same time") }
+        if holders > 1 { report("\(holders) tasks hold the lock at the same time") }
     }
 
-    mutating func began(_ number: Int, _ task: Int, _ turn: Machine.Turn) {
+    mutating func recordTurnStart(_ number: Int, _ task: Int, _ turn: Machine.Turn) {
         grants += 1
-        if let lastToken, turn.token <= lastToken { blame("token \(turn.token) after \(lastToken)") }
+        if let lastToken, turn.token <= lastToken { report("token \(turn.token) after \(lastToken)") }
         lastToken = max(lastToken ?? turn.token, turn.token)
         if case .held(_, isLost: false) = processes[number].contenders[turn.node]?.phase {
         } else {
-            blame("a turn started with a lost znode")
+            report("a turn started with a lost znode")
         }
         processes[number].turns += 1
         if let uncounted = processes[number].uncounted, processes[number].turns - uncounted > maxConsecutive {
-            blame(
+            report(
                 "\(processes[number].turns - uncounted) consecutive turns while others wait, but the limit is \(maxConsecutive)"
             )
         }
-        if let first = processes[number].line.first, first != task { blame("task \(task) overtook task \(first)") }
+        if let first = processes[number].line.first, first != task { report("task \(task) overtook task \(first)") }
         processes[number].line.removeAll { $0 == task }
         processes[number].tasks[task] = .holding(turn)
     }

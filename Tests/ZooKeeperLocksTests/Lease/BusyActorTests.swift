@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Callers whose actor is busy with other work when the lock is granted or when their body ends.
-@Suite(.light) struct BusyActorTests {
+@Suite(.lightweight) struct BusyActorTests {
     /// An actor with its own dispatch queue, so that it can be blocked without occupying a cooperative pool thread.
     private actor BlockableActor {
         private final class Executor: SerialExecutor {
@@ -111,7 +111,7 @@ import ZooKeeperTestKit
             let theirs = try other.lock("/lock")
             let first = try await theirs.acquire()
             let work = Task { try await worker.work(under: lock) }
-            try await untilChildren(of: lock.path, other, count: 2)
+            try await waitForChildren(of: lock.path, other, count: 2)
             worker.stop(until: signal)
             await first.release()
             // The lock is forcibly released even though the blocked task has not yet noticed the grant.

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// A holder that requires a confirmed lease never relies on a provisional one.
-@Suite(.light, .allowsForLateness(of: .milliseconds(100))) struct ConfirmedLeaseTests {
+@Suite(.lightweight, .toleratesSchedulingDelay(upTo: .milliseconds(100))) struct ConfirmedLeaseTests {
     private static let timeout = Duration.seconds(4)
 
     private func acquire(_ kind: LeaseEndTests.LeaseKind, _ client: ZooKeeperClient) async throws -> Lease {
@@ -26,7 +26,7 @@ import ZooKeeperTestKit
             try await Task.sleep(for: Self.timeout * 0.7)
             let lease = try await acquire(.lock, client)
             let until = lease.validUntil
-            let confirmed = try #require(client.keeper.currentSession?.standing.confirmedUntil)
+            let confirmed = try #require(client.keeper.currentSession?.leaseValidity.confirmedUntil)
             #expect(until - confirmed.instant < .milliseconds(1))
             #expect(until - .now > Self.timeout / 3)
             await lease.release()
@@ -45,10 +45,10 @@ import ZooKeeperTestKit
             // Simulate a connection on which a read completed long before the only quorum write.
             session.core.withLock { [now = Uptime.now, timeout = Self.timeout] core in
                 core.lease.clock = LeaseClock(timeout: timeout)
-                core.lease.clock.sawNoConnection(at: now - timeout * 0.7)
+                core.lease.clock.recordNoConnection(at: now - timeout * 0.7)
                 core.lease.connected(timeout: timeout)
-                core.lease.answered(from: now - timeout * 0.4, to: now - timeout * 0.4, isProof: false)
-                core.lease.answered(from: now, to: now, isProof: true)
+                core.lease.recordResponse(from: now - timeout * 0.4, to: now - timeout * 0.4, isQuorumWrite: false)
+                core.lease.recordResponse(from: now, to: now, isQuorumWrite: true)
             }
             #expect(other.validUntil - lease.validUntil > Self.timeout / 4)
             _ = await first(of: events) { $0 == .lost(.leaseExpired) }

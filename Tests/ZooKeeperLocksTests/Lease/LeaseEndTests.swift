@@ -11,7 +11,7 @@ import Darwin
 #endif
 
 /// How calls that are in progress behave when a lease ends, and what is logged about the holder.
-@Suite(.light) struct LeaseEndTests {
+@Suite(.lightweight) struct LeaseEndTests {
     static let overrunMessage = "ignores its cancellation"
 
     /// Returns a configuration whose request timeout is much longer than a lease.
@@ -41,7 +41,7 @@ import Darwin
 
     /// The connection stays down, so the call must stop waiting when the lease expires. The body has only one second to
     /// stop, however busy the machine is.
-    @Test(.allowsForLateness(of: .milliseconds(500)), arguments: Call.allCases)
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)), arguments: Call.allCases)
     func noCallOutlivesTheLease(call: Call) async throws {
         let lines = Recorder<String>()
         let ensemble = MemoryEnsemble()
@@ -63,7 +63,7 @@ import Darwin
                 }
             }
             try await ensemble.reconnect(client)
-            try await expectNobodyLeft(at: NodePath("/table"), client)
+            try await expectNoChildren(at: NodePath("/table"), client)
         }
         #expect(!lines.all.contains { $0.contains(Self.overrunMessage) }, "\(lines.all)")
     }
@@ -119,7 +119,7 @@ import Darwin
     }
 
     /// The session survives, and the application retains the lost lease while it acquires the next one.
-    @Test(.allowsForLateness(of: .milliseconds(200)), arguments: LeaseKind.allCases)
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)), arguments: LeaseKind.allCases)
     func retainedLostLeaseDoesNotBlockTheNextAcquire(kind: LeaseKind) async throws {
         let ensemble = MemoryEnsemble()
         var configuration = MemoryEnsemble.configuration

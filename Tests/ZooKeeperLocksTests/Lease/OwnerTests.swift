@@ -27,13 +27,13 @@ import ZooKeeper
 
     @Test func cachedRecordMatchesTheFullyEncodedRecord() throws {
         for label in [nil, "nightly", "nightly", "a \"b\" / ü 🎯 \n", "", nil] {
-            let written = try #require(Owner(Owner.entering(label: label)))
+            let written = try #require(Owner(Owner.cachedRecord(label: label)))
             var expected = Owner.current(label: label)
             #expect(written.entered <= expected.entered && written.entered > expected.entered - 60_000)
             expected.entered = written.entered
             #expect(written == expected)
-            #expect(Owner.entering(label: label).count == expected.data.count)
-            #expect(Owner(Owner.entering(label: label, takesTurns: true))?.takesTurns == true)
+            #expect(Owner.cachedRecord(label: label).count == expected.data.count)
+            #expect(Owner(Owner.cachedRecord(label: label, takesTurns: true))?.takesTurns == true)
         }
     }
 

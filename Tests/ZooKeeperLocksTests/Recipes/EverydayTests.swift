@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 @testable import Everyday
 
 /// Tests the sample code in `examples/Everyday`, which users are expected to copy.
-@Suite(.light) struct EverydayTests {
+@Suite(.lightweight) struct EverydayTests {
     private let ensemble = MemoryEnsemble()
 
     @Test func settingsUseDefaultAreSharedAndCanBeReset() async throws {

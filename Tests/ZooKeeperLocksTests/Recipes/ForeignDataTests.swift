@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests that recipes never overwrite another application's data when it is stored at a path that they use.
-@Suite(.light) struct ForeignDataTests {
+@Suite(.lightweight) struct ForeignDataTests {
     private static let text = [UInt8]("{\"currency\": \"EUR\"}".utf8)
 
     private func makeOptions(timeToLive lifetime: Duration, acl: [ACL] = [.open]) -> RunOnce.Options {
@@ -78,7 +78,7 @@ import ZooKeeperTestKit
                     try await client.stripedLock("/o", stripes: 2).acquire(["1"])
                 }
                 #expect("\(error as Any)".contains("'write' is missing on /o"))
-                try await expectNobodyLeft(at: NodePath("/s"), client)
+                try await expectNoChildren(at: NodePath("/s"), client)
             }
         }
     }

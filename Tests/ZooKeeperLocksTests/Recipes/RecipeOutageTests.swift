@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// Tests outages that last longer than the request timeout. Every recipe must survive them as long as the caller's own
 /// timeout has not elapsed.
-@Suite(.light) struct RecipeOutageTests {
+@Suite(.lightweight) struct RecipeOutageTests {
     /// Returns an ensemble that allows sessions long enough to outlast an outage, even if the test is slow to
     /// reconnect.
     private static func ensemble() -> MemoryEnsemble { MemoryEnsemble(tickTime: .seconds(5)) }

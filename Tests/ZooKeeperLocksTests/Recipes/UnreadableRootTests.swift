@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 /// Tests that a client without the `read` permission on the ensemble's root, or on its chroot, can still do everything
 /// else that the ACLs allow.
-@Suite(.light) struct UnreadableRootTests {
+@Suite(.lightweight) struct UnreadableRootTests {
     @Test(arguments: ["memory:2181", "memory:2181/app"], [false, true])
     func clientsConnectAndTakeLocks(servers: String, existsNeedsRead: Bool) async throws {
         let ensemble = MemoryEnsemble(existsNeedsRead: existsNeedsRead)

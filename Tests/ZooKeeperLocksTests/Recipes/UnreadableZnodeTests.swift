@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 /// Tests services that share a queue but cannot read each other's znodes. The servers do not notify a client when a
 /// znode that it may not read is deleted.
-@Suite(.light) struct UnreadableZnodeTests {
+@Suite(.lightweight) struct UnreadableZnodeTests {
     struct Recipe: Sendable, CustomTestStringConvertible {
         var testDescription: String
         var path = "/jobs"
@@ -72,7 +72,7 @@ import ZooKeeperTestKit
                         order.append(number)
                         await lease.release()
                     }
-                    try await untilChildren(of: path, clients[0], count: number + 1)
+                    try await waitForChildren(of: path, clients[0], count: number + 1)
                 }
                 #expect(order.all.isEmpty)
                 await held.release()
@@ -80,7 +80,7 @@ import ZooKeeperTestKit
             }
         }
         #expect(order.all == [1, 2, 3])
-        try await expectNobodyLeft(at: path, clients[0])
+        try await expectNoChildren(at: path, clients[0])
         for client in clients { await client.close() }
     }
 
@@ -95,7 +95,7 @@ import ZooKeeperTestKit
             let client = try await ensemble.connect(configuration)
             let waiter = Task { try await recipe.acquire(client, DistributedLock.Options()) }
             let path = try NodePath(recipe.path)
-            try await untilChildren(of: path, holder, count: 2)
+            try await waitForChildren(of: path, holder, count: 2)
             // The contender is waiting once it has set a watch on its predecessor.
             let session = try #require(client.keeper.currentSession)
             while session.core.withLock({ $0.watches.subscribers == 0 }), !Task.isCancelled { await Task.yield() }
@@ -152,9 +152,9 @@ import ZooKeeperTestKit
                 let second = Task {
                     try await bob.readWriteLock("/table", options: Self.creatorOnly).writeLock.acquire()
                 }
-                try await untilChildren(of: path, anonymous, count: 2)
+                try await waitForChildren(of: path, anonymous, count: 2)
                 async let reader = anonymous.readWriteLock("/table").readLock.acquire()
-                try await untilChildren(of: path, anonymous, count: 3)
+                try await waitForChildren(of: path, anonymous, count: 3)
                 second.cancel()
                 await #expect(throws: LockError.cancelled(path)) { try await second.value }
                 try await lease.downgrade()
@@ -214,7 +214,7 @@ import ZooKeeperTestKit
         try await withHolder(existsNeedsRead: false) { admin, lease in
             let lock = try admin.lock("/jobs")
             let entry = try #require(try await admin.queue(of: lock.path).entry(with: lease.fencingToken))
-            async let isGone = admin.isGone(entry, within: .seconds(60))
+            async let isGone = admin.waitUntilDeleted(entry, within: .seconds(60))
             try await Task.sleep(for: .milliseconds(50))
             await lease.release()
             #expect(await isGone)
@@ -258,7 +258,7 @@ import ZooKeeperTestKit
             try await anonymous.create(NodePath("/office"))
             let first = try await ann.election("/office", options: options).campaign()
             let second = Task { [options] in try await bob.election("/office", options: options).campaign() }
-            try await untilChildren(of: NodePath("/office"), anonymous, count: 2)
+            try await waitForChildren(of: NodePath("/office"), anonymous, count: 2)
             try await within(.seconds(20)) {
                 var leaders = try anonymous.election("/office").leaders.makeAsyncIterator()
                 #expect(try await leaders.next()??.node == first.node)

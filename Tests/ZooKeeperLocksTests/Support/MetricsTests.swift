@@ -7,7 +7,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.light) struct MetricsTests {
+@Suite(.lightweight) struct MetricsTests {
     private func waits(_ metrics: TestMetrics, _ outcome: String) throws -> Int {
         try metrics.expectTimer("zookeeper.lock.wait", [("outcome", outcome)]).values.count
     }
@@ -27,7 +27,7 @@ import ZooKeeperTestKit
             await #expect(throws: LockError.self) { _ = try await lock.acquire(timeout: .milliseconds(1)) }
             #expect(try waits(metrics, "timed_out") == 1)
             let waiter = Task { try await lock.acquire() }
-            try await untilChildren(of: lock.path, client, count: 2)
+            try await waitForChildren(of: lock.path, client, count: 2)
             #expect(try metrics.expectMeter("zookeeper.lock.waiting").lastValue == 1)
             waiter.cancel()
             await #expect(throws: LockError.self) { _ = try await waiter.value }
@@ -110,7 +110,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let lease = try await lock.acquire()
             let waiter = Task { try await lock.acquire() }
-            try await untilChildren(of: lock.path, client, count: 2)
+            try await waitForChildren(of: lock.path, client, count: 2)
             async let end: Void = client.shutDown()
             await #expect(throws: LockError.self) { _ = try await waiter.value }
             #expect(try waits(metrics, "cancelled") == 1)

@@ -7,7 +7,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.light) struct TracingTests {
+@Suite(.lightweight) struct TracingTests {
     private struct OwnError: Error {}
 
     @Test func unavailableLockIsAnErrorOnlyIfTheCallThrows() async throws {

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @Suite struct DataTreeTests {
     private static let world = [Identity(scheme: "ip", id: "127.0.0.1")]
 
-    private static func apply(_ request: ServerRequest, _ tree: inout DataTree) -> Result<Reply, Refusal> {
+    private static func apply(_ request: ServerRequest, _ tree: inout DataTree) -> Result<Reply, TransportError> {
         let change = tree.prepare(request, session: 1, identities: world)
         return tree.apply(LoggedChange(zxid: tree.lastZxid + 1, time: 0, session: 1, change: change)).result
     }
@@ -23,13 +23,13 @@ import ZooKeeperTestKit
         for number in ["2147483645", "2147483646", "2147483647"] {
             #expect(Self.created(Self.apply(.create("/p/n-", .persistentSequential), &tree)) == "/p/n-\(number)")
         }
-        let second: Result<Reply, Refusal>? = Self.apply(.create("/p/n-", .persistentSequential), &tree)
+        let second: Result<Reply, TransportError>? = Self.apply(.create("/p/n-", .persistentSequential), &tree)
         #expect(second.code == .nodeExists)
         #expect(Self.created(Self.apply(.create("/p/m-", .persistentSequential), &tree)) == "/p/m-2147483647")
         #expect(tree.nodes[parent]?.childrenCreated == .max)
     }
 
-    private static func created(_ result: Result<Reply, Refusal>) -> String? {
+    private static func created(_ result: Result<Reply, TransportError>) -> String? {
         if case .success(.created(let path, _)) = result { path.string } else { nil }
     }
 
@@ -44,14 +44,14 @@ import ZooKeeperTestKit
         var tree = DataTree()
         _ = Self.apply(.create("/a"), &tree)
         let before = tree.nodes
-        let failing: Result<Reply, Refusal>? = Self.apply(
+        let failing: Result<Reply, TransportError>? = Self.apply(
             .commit([
                 .create(NodePath(unchecked: "/a/b"), data: [], mode: .ephemeral, acl: [.open]),
                 .delete(NodePath(unchecked: "/a/b"), version: nil),
                 .set(NodePath(unchecked: "/a"), data: [1], version: 0),
                 .check(NodePath(unchecked: "/a"), version: 0),
             ]), &tree)
-        #expect(failing == .failure(Refusal(code: .badVersion, mayBeExecuted: false, failedOperation: 3)))
+        #expect(failing == .failure(TransportError(code: .badVersion, mayBeExecuted: false, failedOperation: 3)))
         #expect(tree.nodes == before)
     }
 
@@ -77,12 +77,12 @@ import ZooKeeperTestKit
         let harness = ModelHarness(members: 1)
         let watcher = try #require(harness.connect(to: 0))
         let path = NodePath(unchecked: "/a")
-        _ = harness.ask(.create("/a"), on: watcher)
-        _ = harness.ask(.get(path, watch: true), on: watcher)
-        _ = harness.ask(.children(path, watch: true), on: watcher)
-        _ = harness.ask(.children(.root, watch: true), on: watcher)
+        _ = harness.sendAndReceive(.create("/a"), on: watcher)
+        _ = harness.sendAndReceive(.get(path, watch: true), on: watcher)
+        _ = harness.sendAndReceive(.children(path, watch: true), on: watcher)
+        _ = harness.sendAndReceive(.children(.root, watch: true), on: watcher)
         harness.received = [:]
-        _ = harness.ask(.delete(path, version: nil), on: watcher)
+        _ = harness.sendAndReceive(.delete(path, version: nil), on: watcher)
         let events = harness.received[watcher, default: []].compactMap { packet in
             if case .event(let event) = packet { "\(event.kind) \(event.path)" } else { nil }
         }

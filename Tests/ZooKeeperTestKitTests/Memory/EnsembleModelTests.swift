@@ -10,14 +10,16 @@ import ZooKeeperTestKit
         let harness = ModelHarness(members: 3)
         let holder = try #require(harness.connect(to: 1))
         let other = try #require(harness.connect(to: 0))
-        #expect(harness.ask(.create("/lock", .ephemeral), on: holder).isSuccess)
+        #expect(harness.sendAndReceive(.create("/lock", .ephemeral), on: holder).isSuccess)
         harness.model.isolate(MemberID(1))
         var lost: Int64?
         var lastSeenByHolder: Int64 = 0
         for _ in 0..<200 {
-            harness.pass(100, pinging: [holder, other])
-            if lost == nil, harness.ask(.exists("/lock"), on: other).code == .noNode { lost = harness.model.now }
-            if harness.ask(.exists("/lock"), on: holder).isSuccess { lastSeenByHolder = harness.model.now }
+            harness.advance(100, pinging: [holder, other])
+            if lost == nil, harness.sendAndReceive(.exists("/lock"), on: other).code == .noNode {
+                lost = harness.model.now
+            }
+            if harness.sendAndReceive(.exists("/lock"), on: holder).isSuccess { lastSeenByHolder = harness.model.now }
         }
         let at = try #require(lost)
         // With a 4 s timeout and a 1 s tick, the session expires at least 4 s after its last activity, and at most one
@@ -34,14 +36,14 @@ import ZooKeeperTestKit
         harness.model.isolate(MemberID(1))
         let write = harness.send(.create("/a"), on: client)
         let read = harness.send(.exists("/"), on: client)
-        harness.pass(3000, pinging: [client])
-        #expect(harness.answer(write, on: client) == nil)
+        harness.advance(3000, pinging: [client])
+        #expect(harness.response(write, on: client) == nil)
         // Responses are sent in request order, so the read waits too.
-        #expect(harness.answer(read, on: client) == nil)
+        #expect(harness.response(read, on: client) == nil)
         harness.model.heal()
-        harness.settle()
-        #expect(harness.answer(write, on: client).isSuccess)
-        #expect(harness.answer(read, on: client).isSuccess)
+        harness.deliverAll()
+        #expect(harness.response(write, on: client).isSuccess)
+        #expect(harness.response(read, on: client).isSuccess)
     }
 
     @Test func laggingFollowerServesStaleReadsUntilSync() throws {
@@ -51,31 +53,31 @@ import ZooKeeperTestKit
         let writer = try #require(harness.connect(to: 0))
         let isUndelayed: (Link) -> Bool = { $0 != .between(MemberID(0), late) }
         let write = harness.send(.create("/a"), on: writer)
-        harness.settle(where: isUndelayed)
-        #expect(harness.answer(write, on: writer).isSuccess)
+        harness.deliverAll(where: isUndelayed)
+        #expect(harness.response(write, on: writer).isSuccess)
         let before = harness.send(.exists("/a"), on: reader)
-        harness.settle(where: isUndelayed)
-        #expect(harness.answer(before, on: reader).code == .noNode)
+        harness.deliverAll(where: isUndelayed)
+        #expect(harness.response(before, on: reader).code == .noNode)
         let sync = harness.send(.sync, on: reader)
         let after = harness.send(.exists("/a"), on: reader)
-        harness.settle(where: isUndelayed)
-        #expect(harness.answer(sync, on: reader) == nil)
-        harness.settle()
-        #expect(harness.answer(sync, on: reader).isSuccess)
-        #expect(harness.answer(after, on: reader).isSuccess)
+        harness.deliverAll(where: isUndelayed)
+        #expect(harness.response(sync, on: reader) == nil)
+        harness.deliverAll()
+        #expect(harness.response(sync, on: reader).isSuccess)
+        #expect(harness.response(after, on: reader).isSuccess)
     }
 
     @Test func aWriteNeedsAQuorum() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 0))
         harness.model.crash(MemberID(1))
-        #expect(harness.ask(.create("/a"), on: client).isSuccess)
+        #expect(harness.sendAndReceive(.create("/a"), on: client).isSuccess)
         harness.model.isolate(MemberID(0))
         let write = harness.send(.create("/b"), on: client)
-        harness.settle()
-        #expect(harness.answer(write, on: client) == nil)
+        harness.deliverAll()
+        #expect(harness.response(write, on: client) == nil)
         // The leader times out waiting for its followers, steps down and closes its client connections.
-        harness.pass(12_000, pinging: [client])
+        harness.advance(12_000, pinging: [client])
         #expect(harness.leaders().isEmpty)
         #expect(harness.isClosed(client))
     }
@@ -83,22 +85,22 @@ import ZooKeeperTestKit
     @Test func watchEventPrecedesResponseToWrite() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
-        _ = harness.ask(.create("/a"), on: client)
-        _ = harness.ask(.exists("/a", watch: true), on: client)
+        _ = harness.sendAndReceive(.create("/a"), on: client)
+        _ = harness.sendAndReceive(.exists("/a", watch: true), on: client)
         harness.received = [:]
         let write = harness.send(.set("/a"), on: client)
-        harness.settle()
+        harness.deliverAll()
         let packets = harness.received[client, default: []]
         try #require(packets.count == 2)
         #expect(packets[0] == .event(WatchEvent(.dataChanged, path: NodePath(unchecked: "/a"))))
-        if case .answer(write, _, .success) = packets[1] {} else { Issue.record("\(packets[1])") }
+        if case .response(write, _, .success) = packets[1] {} else { Issue.record("\(packets[1])") }
     }
 
     @Test func followerReportsSessionActivityOnlyInPingResponses() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         let session = try #require(harness.session(of: client))
-        harness.pass(60_000, pinging: [client])
+        harness.advance(60_000, pinging: [client])
         #expect(!harness.isClosed(client))
         // Without a ping response, the session is not extended, even though the client is active and its write is
         // committed.
@@ -106,20 +108,20 @@ import ZooKeeperTestKit
         func expiry() -> Int64? { harness.model.members[leader]?.leadership?.sessions.entries[session]?.expiresAt }
         let before = try #require(expiry())
         harness.model.advance(to: harness.model.now + 400)
-        #expect(harness.ask(.create("/a"), on: client).isSuccess)
+        #expect(harness.sendAndReceive(.create("/a"), on: client).isSuccess)
         #expect(expiry() == before)
-        harness.pass(1600, pinging: [client])
+        harness.advance(1600, pinging: [client])
         #expect(try #require(expiry()) > before)
     }
 
     @Test func sessionsExpireOnTickBoundariesAndNeverEarly() throws {
         for start in stride(from: Int64(0), to: 1000, by: 130) {
             let harness = ModelHarness(members: 1)
-            harness.pass(start)
+            harness.advance(start)
             let client = try #require(harness.connect(to: 0))
             let connected = harness.model.now
-            _ = harness.ask(.create("/e", .ephemeral), on: client)
-            while harness.model.members[MemberID(0)]?.tree.ephemerals.isEmpty == false { harness.pass(1) }
+            _ = harness.sendAndReceive(.create("/e", .ephemeral), on: client)
+            while harness.model.members[MemberID(0)]?.tree.ephemerals.isEmpty == false { harness.advance(1) }
             let lived = harness.model.now - connected
             #expect((4000...5100).contains(lived), "\(lived) from \(start)")
             #expect(harness.model.now % 1000 < 101)
@@ -141,28 +143,28 @@ import ZooKeeperTestKit
         let session = try #require(harness.session(of: old))
         // This write is still in flight when the client abandons the connection.
         harness.send(.create("/a"), on: old)
-        harness.settle { if case .between = $0 { false } else { true } }
+        harness.deliverAll { if case .between = $0 { false } else { true } }
         let held = harness.model.links[.between(MemberID(1), MemberID(0))]
         let new = try #require(harness.open(MemberID(2)))
         harness.model.send(.connect(session: session, timeout: 4000, lastZxid: 0), on: new)
-        harness.settle { $0 != .between(MemberID(1), MemberID(0)) }
+        harness.deliverAll { $0 != .between(MemberID(1), MemberID(0)) }
         #expect(harness.session(of: new) == session)
         #expect(harness.model.links[.between(MemberID(1), MemberID(0))] == held)
-        harness.settle()
+        harness.deliverAll()
         // The server reports a moved session by closing the connection.
         #expect(harness.isClosed(old))
-        #expect(harness.ask(.exists("/a"), on: new).code == .noNode)
-        #expect(harness.ask(.create("/b"), on: new).isSuccess)
+        #expect(harness.sendAndReceive(.exists("/a"), on: new).code == .noNode)
+        #expect(harness.sendAndReceive(.create("/b"), on: new).isSuccess)
     }
 
     @Test func newLeaderKeepsCommittedChangesAndResetsSessionTimers() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 1))
         let session = try #require(harness.session(of: client))
-        #expect(harness.ask(.create("/e", .ephemeral), on: client).isSuccess)
-        harness.pass(3000)
+        #expect(harness.sendAndReceive(.create("/e", .ephemeral), on: client).isSuccess)
+        harness.advance(3000)
         harness.model.crash(MemberID(0))
-        harness.settle()
+        harness.deliverAll()
         #expect(harness.isClosed(client))
         #expect(harness.elect(MemberID(2)))
         #expect(harness.leaders() == [MemberID(2)])
@@ -170,8 +172,8 @@ import ZooKeeperTestKit
         #expect(tracked.map { $0.expiresAt - harness.model.now > 4000 } == true)
         let again = try #require(harness.connect(to: 1, session: session))
         #expect(harness.session(of: again) == session)
-        #expect(harness.ask(.exists("/e"), on: again).isSuccess)
-        #expect(harness.ask(.create("/f"), on: again).isSuccess)
+        #expect(harness.sendAndReceive(.exists("/e"), on: again).isSuccess)
+        #expect(harness.sendAndReceive(.create("/f"), on: again).isSuccess)
         // Every zxid in a new epoch is larger than all earlier ones.
         let czxid = harness.model.members[MemberID(1)]?.tree.nodes[NodePath(unchecked: "/f")]?.czxid
         #expect(czxid.map { $0 >> 32 == 2 } == true)
@@ -179,20 +181,20 @@ import ZooKeeperTestKit
         harness.model.restart(MemberID(0))
         #expect(harness.join(MemberID(0)))
         let third = try #require(harness.connect(to: 0))
-        #expect(harness.ask(.exists("/f"), on: third).isSuccess)
+        #expect(harness.sendAndReceive(.exists("/f"), on: third).isSuccess)
     }
 
     @Test func writeLoggedByMinorityCanBeLost() throws {
         let harness = ModelHarness(members: 3)
         let client = try #require(harness.connect(to: 0))
         harness.send(.create("/a"), on: client)
-        harness.settle { if case .between = $0 { false } else { true } }
+        harness.deliverAll { if case .between = $0 { false } else { true } }
         harness.model.crash(MemberID(0))
-        harness.settle()
+        harness.deliverAll()
         #expect(harness.isClosed(client))
         #expect(harness.elect(MemberID(1)))
         let other = try #require(harness.connect(to: 2))
-        #expect(harness.ask(.exists("/a"), on: other).code == .noNode)
+        #expect(harness.sendAndReceive(.exists("/a"), on: other).code == .noNode)
     }
 
     @Test func writeLoggedByQuorumSurvivesWithoutAcknowledgement() throws {
@@ -200,20 +202,20 @@ import ZooKeeperTestKit
         let client = try #require(harness.connect(to: 0))
         harness.send(.create("/a"), on: client)
         // The proposals arrive; the acknowledgements do not.
-        harness.settle { link in
+        harness.deliverAll { link in
             if case .between(let from, _) = link { from == MemberID(0) } else { true }
         }
         harness.model.crash(MemberID(0))
         #expect(harness.elect(MemberID(1)))
         let other = try #require(harness.connect(to: 2))
-        #expect(harness.ask(.exists("/a"), on: other).isSuccess)
+        #expect(harness.sendAndReceive(.exists("/a"), on: other).isSuccess)
     }
 
     @Test func memberRejectsClientWithNewerZxid() throws {
         let harness = ModelHarness(members: 1)
         let connection = try #require(harness.open(MemberID(0)))
         harness.model.send(.connect(session: 0, timeout: 4000, lastZxid: .max), on: connection)
-        harness.settle()
+        harness.deliverAll()
         #expect(harness.received[connection] == [.closed])
     }
 
@@ -222,11 +224,11 @@ import ZooKeeperTestKit
             let harness = ModelHarness(members: 3)
             for member in 0..<3 {
                 let client = try #require(harness.connect(to: member))
-                _ = harness.ask(.create("/n", .ephemeralSequential), on: client)
-                harness.pass(700, pinging: [client])
+                _ = harness.sendAndReceive(.create("/n", .ephemeralSequential), on: client)
+                harness.advance(700, pinging: [client])
             }
             harness.model.isolate(MemberID(1))
-            harness.pass(5000)
+            harness.advance(5000)
             return harness.model
         }
         let (one, other) = (try run(), try run())

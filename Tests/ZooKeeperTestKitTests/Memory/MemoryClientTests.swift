@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// Tests `MemoryEnsemble` through a client, with and without injected faults.
-@Suite(.light) struct MemoryClientTests {
+@Suite(.lightweight) struct MemoryClientTests {
     @Test func znodesAreCreatedReadChangedAndDeleted() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in

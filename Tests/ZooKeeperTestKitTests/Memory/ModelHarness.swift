@@ -17,7 +17,7 @@ final class ModelHarness {
     }
 
     /// Delivers messages until none remain on the links that satisfy `condition`.
-    func settle(where condition: (Link) -> Bool = { _ in true }) {
+    func deliverAll(where condition: (Link) -> Bool = { _ in true }) {
         while let link = model.deliverable.first(where: condition) {
             guard let packet = model.deliver(link), case .toClient(let connection) = link else { continue }
             received[connection, default: []].append(packet)
@@ -25,19 +25,19 @@ final class ModelHarness {
     }
 
     /// Advances time in small steps. After each step, the given clients send a ping and all messages are delivered.
-    func pass(_ milliseconds: Int64, pinging clients: [ConnectionID] = []) {
+    func advance(_ milliseconds: Int64, pinging clients: [ConnectionID] = []) {
         let end = model.now + milliseconds
         while model.now < end {
             model.advance(to: min(end, model.now + 100))
             for client in clients { model.send(.ping, on: client) }
-            settle()
+            deliverAll()
         }
     }
 
     func connect(to member: Int, session: Int64 = 0, timeout: Int64 = 4000) -> ConnectionID? {
         guard let connection = model.open(with: MemberID(member)) else { return nil }
         model.send(.connect(session: session, timeout: timeout, lastZxid: 0), on: connection)
-        settle()
+        deliverAll()
         return connection
     }
 
@@ -58,16 +58,16 @@ final class ModelHarness {
         return lastNumber
     }
 
-    func answer(_ number: Int, on connection: ConnectionID) -> Result<Reply, Refusal>? {
-        for case .answer(number, _, let result) in received[connection, default: []] { return result }
+    func response(_ number: Int, on connection: ConnectionID) -> Result<Reply, TransportError>? {
+        for case .response(number, _, let result) in received[connection, default: []] { return result }
         return nil
     }
 
     /// Sends a request, delivers all messages and returns the response, if there is one.
-    func ask(_ request: ServerRequest, on connection: ConnectionID) -> Result<Reply, Refusal>? {
+    func sendAndReceive(_ request: ServerRequest, on connection: ConnectionID) -> Result<Reply, TransportError>? {
         let number = send(request, on: connection)
-        settle()
-        return answer(number, on: connection)
+        deliverAll()
+        return response(number, on: connection)
     }
 
     func isClosed(_ connection: ConnectionID) -> Bool { received[connection, default: []].last == .closed }
@@ -89,7 +89,7 @@ extension ServerRequest {
     }
 }
 
-extension Result<Reply, Refusal>? {
+extension Result<Reply, TransportError>? {
     var isSuccess: Bool { if case .success? = self { true } else { false } }
     var code: ZooKeeperError.Code? { if case .failure(let error)? = self { error.code } else { nil } }
 }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ZooKeeperTestKit
 
-@Suite(.light) struct GuardianTests {
+@Suite(.lightweight) struct GuardianTests {
     /// Simulates a server that is killed during startup. It recreates its data directory using the absolute path.
     @Test func directoryRecreatedDuringCleanUpIsRemoved() async throws {
         let directory = ServerFiles(environment: EnvironmentVariables.current()).directory

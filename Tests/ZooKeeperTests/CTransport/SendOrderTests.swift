@@ -13,12 +13,12 @@ import Testing
         var unanswered = 0
 
         mutating func submit(_ request: Request, _ number: UInt64) {
-            if order.admits(request, RequestID(key: number), unanswered: unanswered) { send(number) }
+            if order.admit(request, RequestID(key: number), pendingCount: unanswered) { send(number) }
         }
 
         mutating func completeOldest() {
             unanswered -= 1
-            while let next = order.next(unanswered: unanswered) { send(next.id.key) }
+            while let next = order.next(pendingCount: unanswered) { send(next.id.key) }
         }
 
         private mutating func send(_ number: UInt64) {
@@ -31,7 +31,7 @@ import Testing
         var connection = Connection()
         for number in 0..<5 { connection.submit(read, UInt64(number)) }
         #expect(connection.sent == [0, 1, 2, 3, 4])
-        #expect(connection.order.held.isEmpty)
+        #expect(connection.order.queued.isEmpty)
     }
 
     @Test func credentialIsNeverInFlightWithOtherRequests() {

@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 /// The methods that return normally instead of throwing `noNode` or `nodeExists`, including their behaviour when a
 /// response is lost.
-@Suite(.light) struct ConditionalOperationTests {
+@Suite(.lightweight) struct ConditionalOperationTests {
     private let ensemble = MemoryEnsemble()
 
     @Test func ifExistsMethodsDoNotThrowForMissingZnode() async throws {

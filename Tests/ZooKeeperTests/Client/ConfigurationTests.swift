@@ -8,7 +8,7 @@ import Testing
         var configuration = ZooKeeperClient.Configuration(servers: "h:2181")
         change(&configuration)
         do throws(ZooKeeperError) {
-            try configuration.check()
+            try configuration.validate()
             return nil
         } catch {
             return error

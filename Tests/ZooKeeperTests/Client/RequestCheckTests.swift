@@ -24,15 +24,15 @@ import Testing
 
     // The test takes an index because test arguments are printed, and these requests contain millions of bytes.
     @Test(arguments: good.indices) func validRequestIsAccepted(index: Int) {
-        let error = Self.good[index].flaw
+        let error = Self.good[index].validationError
         #expect(error == nil)
     }
 
     /// The client prefixes every path with its chroot.
     @Test func transactionSizeIncludesChroot() {
         let request = Request.commit((0..<10_000).map { .check(NodePath(unchecked: "/\($0)"), version: nil) })
-        #expect(request.flaw(prefixLength: 20) == nil)
-        #expect(request.flaw(prefixLength: 40)?.code == .dataTooLarge)
+        #expect(request.validationError(prefixLength: 20) == nil)
+        #expect(request.validationError(prefixLength: 40)?.code == .dataTooLarge)
     }
 
     static let bad: [(Request, ZooKeeperError.Code, String)] = [
@@ -70,7 +70,7 @@ import Testing
 
     @Test(arguments: bad.indices) func invalidRequestIsRejected(index: Int) throws {
         let (request, code, reason) = Self.bad[index]
-        let error = try #require(request.flaw)
+        let error = try #require(request.validationError)
         #expect(error.code == code)
         #expect(error.detail.contains(reason), "\(error.detail)")
         #expect(!error.isRetriable)
@@ -79,6 +79,6 @@ import Testing
 
     @Test func invalidTransactionReportsFailedOperation() {
         let request = Request.commit([.check(Self.path, version: nil), .delete(.root, version: nil)])
-        #expect(request.flaw?.failedOperation == 1)
+        #expect(request.validationError?.failedOperation == 1)
     }
 }

@@ -11,11 +11,11 @@ import Testing
     /// - Parameter readings: The zxid, the server time and the local time of each reading, with times in milliseconds.
     private func readings(_ readings: (zxid: Int64, time: Int64, at: Int64)...) -> ServerClock.Readings {
         var result = ServerClock.Readings()
-        for (zxid, time, instant) in readings { result.note(.init(zxid: zxid, time: time), sentAt: at(instant)) }
+        for (zxid, time, instant) in readings { result.record(.init(zxid: zxid, time: time), sentAt: at(instant)) }
         return result
     }
 
-    private func write(_ zxid: Int64, _ time: Int64) -> ServerClock.Moment { .init(zxid: zxid, time: time) }
+    private func write(_ zxid: Int64, _ time: Int64) -> ServerClock.WriteTimestamp { .init(zxid: zxid, time: time) }
 
     @Test func writeBeforeReadingAgesByLocalClock() {
         let clock = readings((zxid: 10, time: 50_000, at: 0))
@@ -46,7 +46,7 @@ import Testing
         let future = write(9, 50_000 + Self.hour)
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(10)) == true)
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(2000)) == nil)
-        clock.note(write(20, 52_000), sentAt: at(2000))
+        clock.record(write(20, 52_000), sentAt: at(2000))
         #expect(clock.hasPassed(.seconds(5), since: future, at: at(2010)) == true)
         // A new leader's clock may be slightly behind.
         #expect(clock.hasPassed(.seconds(5), since: write(20, 52_900), at: at(2010)) == false)
@@ -56,7 +56,7 @@ import Testing
         var clock = readings((zxid: 1000, time: 50_000, at: 0))
         let result = write(7, 90_000)
         #expect(clock.hasPassed(.seconds(5), since: result, at: at(41_000)) == nil)
-        clock.note(write(8, 91_000), sentAt: at(41_000))
+        clock.record(write(8, 91_000), sentAt: at(41_000))
         #expect(clock.hasPassed(.seconds(5), since: result, at: at(41_000)) == false)
         #expect(clock.hasPassed(.seconds(5), since: result, at: at(45_000)) == true)
     }
@@ -64,15 +64,15 @@ import Testing
     @Test func atMostEightReadingsAreKept() {
         var clock = ServerClock.Readings()
         for number in 0..<100 as Range<Int64> {
-            clock.note(write(number, number % 2 * Self.hour + number), sentAt: at(number))
+            clock.record(write(number, number % 2 * Self.hour + number), sentAt: at(number))
         }
         #expect(clock.count == 8)
     }
 
     @Test func deniedPathCacheIsBounded() throws {
         let clock = ServerClock()
-        for number in 0..<1000 { clock.keepSecret(below: try NodePath("/\(number)")) }
-        #expect(clock.isSecret(below: try NodePath("/999")))
-        #expect(!clock.isSecret(below: try NodePath("/0")))
+        for number in 0..<1000 { clock.recordReadDenied(below: try NodePath("/\(number)")) }
+        #expect(clock.isReadDenied(below: try NodePath("/999")))
+        #expect(!clock.isReadDenied(below: try NodePath("/0")))
     }
 }

@@ -5,22 +5,22 @@ import Testing
 @testable import ZooKeeper
 
 /// Races at the moment when a session ends or reconnects.
-@Suite(.light) struct SessionChangeTests {
+@Suite(.lightweight) struct SessionChangeTests {
     /// Connects immediately, and passes each request to a closure on the caller's thread.
     private final class Peer: Transport {
         private let session = Locked<Session?>(nil)
-        private let receive: @Sendable (Session, Request, RequestID) -> Refusal?
+        private let receive: @Sendable (Session, Request, RequestID) -> TransportError?
 
-        init(_ receive: @escaping @Sendable (Session, Request, RequestID) -> Refusal?) { self.receive = receive }
+        init(_ receive: @escaping @Sendable (Session, Request, RequestID) -> TransportError?) { self.receive = receive }
 
         var hasNoConnection: Bool { false }
 
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
             self.session.withLock { $0 = session }
-            session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+            session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         }
 
-        func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+        func submit(_ request: Request, _ id: RequestID) -> TransportError? {
             session.withLock(\.self).flatMap { receive($0, request, id) }
         }
 
@@ -29,7 +29,7 @@ import Testing
 
     @Test func credentialAcceptedDuringExpiryIsSentInNextSession() async throws {
         let (sessions, presentedIn, isReplaced) = (Counter(), Recorder<Int>(), Latch())
-        let client = try await ZooKeeperClient.connect(.brief("peer:2181")) {
+        let client = try await ZooKeeperClient.connect(.toleratingRestarts("peer:2181")) {
             let number = sessions.add()
             return Peer { session, request, id in
                 session.complete(id, .success(.done))
@@ -38,7 +38,7 @@ import Testing
                 presentedIn.append(number)
                 guard number == 1 else { return nil }
                 // Block the caller until the next session is open.
-                session.linkChanged(.expired)
+                session.connectionChanged(.expired)
                 isReplaced.wait(atMost: .seconds(60))
                 return nil
             }
@@ -51,12 +51,12 @@ import Testing
     /// A session does not count as connected until its parked requests have been submitted, and this test makes that
     /// submission fail.
     @Test func sessionJustAcceptedByServerIsNotAbandoned() async throws {
-        let (sessions, old, link) = (Counter(), Promise<Session>(), Promise<Session.Link>())
+        let (sessions, old, link) = (Counter(), Promise<Session>(), Promise<Session.ConnectionStatus>())
         let timeout = Duration.seconds(1)
         let client = try await ZooKeeperClient.connect(.quiet("peer:2181", sessionTimeout: timeout)) {
             let isProbe = sessions.add() == 2
             return Peer { session, request, id in
-                if case .sync = request { return Refusal(code: .connectionLost, mayBeExecuted: false) }
+                if case .sync = request { return TransportError(code: .connectionLost, mayBeExecuted: false) }
                 guard isProbe, let old = old.current, old.core.withLock({ $0.parked.isEmpty }) else {
                     session.complete(id, .success(.done))
                     return nil
@@ -66,15 +66,15 @@ import Testing
                 // deterministic on a busy machine.
                 TimerThread.shared.schedule(at: .now) {
                     session.complete(id, .success(.done))
-                    old.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
-                    TimerThread.shared.schedule(at: .now + timeout * 3 / 4) { link.resolve(old.link) }
+                    old.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+                    TimerThread.shared.schedule(at: .now + timeout * 3 / 4) { link.resolve(old.connectionStatus) }
                 }
                 return nil
             }
         }
         let (session, states) = (try #require(client.keeper.currentSession), client.states)
         old.resolve(session)
-        session.linkChanged(.disconnected)
+        session.connectionChanged(.disconnected)
         #expect(await link.value() == .suspended)
         // The client still abandons the session if no server accepts it afterwards.
         _ = await first(of: states) { $0 == .expired }

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// A client that abandons a session must close it on the server. Otherwise its ephemeral znodes block other clients for
 /// a full session timeout.
-@Suite(.light) struct SessionKeeperTests {
+@Suite(.lightweight) struct SessionKeeperTests {
     /// The session must be kept because requests sent over the lost connections may have been executed.
     @Test func sessionSurvivesRepeatedDisconnectsBeforeFirstResponse() async throws {
         let (made, opened) = (Counter(), Promise<ScriptedTransport>())
@@ -22,11 +22,11 @@ import ZooKeeperTestKit
             transport.connect()
             transport.breakConnection()
         }
-        #expect(transport.session?.link == .suspended)
+        #expect(transport.session?.connectionStatus == .suspended)
         transport.connect()
         transport.respond()
         // A replacement session would never receive a response, so cancel instead of hanging.
-        if transport.session?.link != .connected { connecting.cancel() }
+        if transport.session?.connectionStatus != .connected { connecting.cancel() }
         let client = try await connecting.value
         #expect(client.sessionID == ScriptedTransport.sessionID)
         #expect(made.value == 1)
@@ -43,7 +43,7 @@ import ZooKeeperTestKit
         transport.breakConnection()
         let start = ContinuousClock.now
         let closing = Task { await client.close() }
-        while transport.session?.link == .suspended { await Task.yield() }
+        while transport.session?.connectionStatus == .suspended { await Task.yield() }
         transport.connect()
         let outage = ContinuousClock.now - start
         await closing.value
@@ -73,7 +73,7 @@ import ZooKeeperTestKit
 
 /// A server that is behind a session's last seen zxid rejects that session indefinitely, while it serves other sessions
 /// normally.
-@Suite(.light) struct RefusedSessionTests {
+@Suite(.lightweight) struct RefusedSessionTests {
     /// - Parameters:
     ///   - rejections: The number of later sessions that are also rejected after their first response.
     ///   - onResponse: Called with the rejected session's transport whenever another session receives a response.
@@ -163,16 +163,16 @@ private final class ServingTransport: Transport {
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         self.session.withLock { $0 = session }
         DetachedThread.start("serving") { [number] in
-            session.linkChanged(.connected(sessionID: 1000 + number, timeout: timeout, server: nil))
+            session.connectionChanged(.connected(sessionID: 1000 + number, timeout: timeout, server: nil))
         }
     }
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
         let session = session.withLock(\.self)
         DetachedThread.start("serving") { [onResponse, disconnects] in
             session?.complete(id, .success(.stat(Stat())))
             onResponse()
-            if disconnects { session?.linkChanged(.disconnected) }
+            if disconnects { session?.connectionChanged(.disconnected) }
         }
         return nil
     }
@@ -210,7 +210,7 @@ private final class ScriptedTransport: Transport {
         opened.resolve(self)
     }
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
         state.withLock { $0.requests.append(id) }
         return nil
     }
@@ -221,18 +221,18 @@ private final class ScriptedTransport: Transport {
 
     func connect() {
         state.withLock { $0.isConnected = true }
-        session?.linkChanged(.connected(sessionID: Self.sessionID, timeout: timeout, server: nil))
+        session?.connectionChanged(.connected(sessionID: Self.sessionID, timeout: timeout, server: nil))
     }
 
     func breakConnection() {
         state.withLock { $0.isConnected = false }
-        session?.linkChanged(.disconnected)
-        finish(.failure(Refusal(code: .connectionLost, mayBeExecuted: true)))
+        session?.connectionChanged(.disconnected)
+        finish(.failure(TransportError(code: .connectionLost, mayBeExecuted: true)))
     }
 
     func respond() { finish(.success(.stat(Stat()))) }
 
-    private func finish(_ result: Result<Reply, Refusal>) {
+    private func finish(_ result: Result<Reply, TransportError>) {
         let (session, requests) = state.withLock { state in
             defer { state.requests = [] }
             return (state.session, state.requests)

@@ -4,12 +4,12 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-@Suite(.light) struct SessionTimeoutWarningTests {
+@Suite(.lightweight) struct SessionTimeoutWarningTests {
     @Test func defaultTimeoutIsFourTicksOfAStockServer() {
         var configuration = MemoryEnsemble.configuration
         configuration.tickTime = .seconds(3)
-        #expect(configuration.warning(aboutAgreedTimeout: configuration.sessionTimeout) == nil)
-        #expect(configuration.warning(aboutAgreedTimeout: .seconds(10))?.contains("at least 12") == true)
+        #expect(configuration.warning(forNegotiatedTimeout: configuration.sessionTimeout) == nil)
+        #expect(configuration.warning(forNegotiatedTimeout: .seconds(10))?.contains("at least 12") == true)
     }
 
     @Test func raisedTimeoutLogsTheTimeoutToUse() async throws {

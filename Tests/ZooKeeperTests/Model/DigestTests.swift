@@ -29,7 +29,7 @@ import Testing
 
     @Test func userNameEndsAtFirstColon() {
         #expect(ACL.digest(.read, user: "shop", password: "a:b").id.hasPrefix("shop:"))
-        #expect(ACL.digest(.read, user: "shop", password: "a:b").flaw == nil)
+        #expect(ACL.digest(.read, user: "shop", password: "a:b").validationError == nil)
     }
 
     @Test(arguments: [
@@ -39,7 +39,7 @@ import Testing
         "a:3OptnM09ILoVSfbZt=3mB0IViII=", "a:3OptnM09ILoVSfbZt 3mB0IViII=",
     ])
     func malformedDigestIsRejectedWithoutRevealingID(id: String) throws {
-        let message = try #require(ACL(.all, scheme: "digest", id: id).flaw)
+        let message = try #require(ACL(.all, scheme: "digest", id: id).validationError)
         #expect(message.contains("ACL.digest(user:password:)"))
         #expect(!message.contains("secret"))
     }
@@ -48,7 +48,7 @@ import Testing
     @Test func longerHashesAreAccepted() {
         let sha256 = "a:" + String(repeating: "A", count: 43) + "="
         let sha512 = "a:" + String(repeating: "A", count: 86) + "=="
-        #expect(ACL(.all, scheme: "digest", id: sha256).flaw == nil)
-        #expect(ACL(.all, scheme: "digest", id: sha512).flaw == nil)
+        #expect(ACL(.all, scheme: "digest", id: sha256).validationError == nil)
+        #expect(ACL(.all, scheme: "digest", id: sha512).validationError == nil)
     }
 }

@@ -14,7 +14,7 @@ private func onThread<Value: Sendable>(
     return await result.value()
 }
 
-@Suite(.light) struct LatchTests {
+@Suite(.lightweight) struct LatchTests {
     @Test func eachOpenEndsOneWait() async {
         let latch = Latch()
         latch.open()
@@ -42,7 +42,7 @@ private func onThread<Value: Sendable>(
     }
 }
 
-@Suite(.light) struct DeadlineTimerTests {
+@Suite(.lightweight) struct DeadlineTimerTests {
     /// Waits on `timer` until `deadline` has passed, and returns how many times the wait ended.
     private func wait(for timer: DeadlineTimer, until deadline: ContinuousClock.Instant) async -> Int {
         await onThread {
@@ -90,7 +90,7 @@ private func onThread<Value: Sendable>(
     }
 }
 
-@Suite(.light) struct DetachedThreadTests {
+@Suite(.lightweight) struct DetachedThreadTests {
     @Test func bodyRunsOnThreadWithGivenName() async {
         #expect(await onThread(named: "zk-named") { CurrentThread.name } == "zk-named")
     }

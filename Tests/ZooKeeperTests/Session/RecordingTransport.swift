@@ -6,17 +6,17 @@ import Logging
 /// A transport that records requests and lets the test supply the responses.
 final class RecordingTransport: Transport {
     let requests = Locked<[(request: Request, id: RequestID)]>([])
-    let refusal = Locked<Refusal?>(nil)
+    let submitError = Locked<TransportError?>(nil)
     /// Called whenever a request is rejected, before the error is returned to the session.
-    let whenRefusing = Locked<@Sendable () -> Void>({})
+    let onRejection = Locked<@Sendable () -> Void>({})
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
     var hasNoConnection: Bool { false }
     func close() {}
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
-        if let refusal = refusal.withLock({ $0 }) {
-            whenRefusing.withLock { $0 }()
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
+        if let refusal = submitError.withLock({ $0 }) {
+            onRejection.withLock { $0 }()
             return refusal
         }
         requests.withLock { $0.append((request, id)) }
@@ -46,7 +46,7 @@ extension Session {
         let session = try Session(over: .other(transport), timeout: testTimeout, logger: Logger(label: "test")) {
             _, _ in
         }
-        if isConnected { session.linkChanged(.connected(sessionID: 1, timeout: testTimeout, server: nil)) }
+        if isConnected { session.connectionChanged(.connected(sessionID: 1, timeout: testTimeout, server: nil)) }
         return session
     }
 }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ZooKeeper
 
-@Suite(.light) struct SessionCredentialTests {
+@Suite(.lightweight) struct SessionCredentialTests {
     /// The servers may start long after their clients.
     @Test func credentialsDoNotTimeOutBeforeFirstConnection() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.milliseconds(50))
@@ -16,7 +16,7 @@ import Testing
         let isOverdue = Promise<Void>()
         session.submit(.exists(.root, watch: nil), deadline: .now + timeout * 2) { _ in isOverdue.resolve(()) }
         await isOverdue.value()
-        session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+        session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         let first = transport.requests.withLock { $0.first?.request }
         guard case .authenticate? = first else {
             Issue.record("\(first as Any)")
@@ -34,13 +34,13 @@ import Testing
         let deadline = ContinuousClock.now + Session.testTimeout
         session.submit(.sync(.root), deadline: deadline) { _ in }
         let early = session.core.withLock { $0.parked.map(\.id) }
-        transport.refusal.withLock { $0 = Refusal(code: .connectionLost, mayBeExecuted: false) }
-        transport.whenRefusing.withLock { $0 = { session.submit(.getACL(.root), deadline: deadline) { _ in } } }
-        session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
-        session.linkChanged(.disconnected)
-        transport.refusal.withLock { $0 = nil }
-        transport.whenRefusing.withLock { $0 = {} }
-        session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        transport.submitError.withLock { $0 = TransportError(code: .connectionLost, mayBeExecuted: false) }
+        transport.onRejection.withLock { $0 = { session.submit(.getACL(.root), deadline: deadline) { _ in } } }
+        session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        session.connectionChanged(.disconnected)
+        transport.submitError.withLock { $0 = nil }
+        transport.onRejection.withLock { $0 = {} }
+        session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
         #expect(Array(transport.ids.dropLast()) == early)
         session.end(.closed)
     }

@@ -6,7 +6,7 @@ import Testing
 
 /// Tests watches that are shared within a session, including subscribers that wait for the response to another
 /// subscriber's request.
-@Suite(.light) struct SessionWatchTests {
+@Suite(.lightweight) struct SessionWatchTests {
     private let parent = NodePath(unchecked: "/lock")
     private let node = NodePath(unchecked: "/lock/node")
 
@@ -20,7 +20,7 @@ import Testing
         }
 
         func requestHandler(_ name: String) -> @Sendable (RequestResult) -> Void { { self.add(name, $0, "answer") } }
-        func answer(_ name: String) -> Session.WatchAnswer { { self.add(name, $0, "set") } }
+        func answer(_ name: String) -> Session.WatchResponseHandler { { self.add(name, $0, "set") } }
         func handler(_ name: String) -> Session.WatchHandler { { self.add(name, $0, "event") } }
 
         /// Returns and clears the entries recorded since the previous access.
@@ -38,8 +38,8 @@ import Testing
         _ session: Session, _ recorder: EventRecorder, _ name: String, within timeout: Duration = .seconds(60)
     ) throws -> Bool {
         let (id, progress) = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler(name), answer: recorder.answer(name))
-        let needsRequest = progress == .unasked
+            on: parent, child: "node", handler: recorder.handler(name), onResponse: recorder.answer(name))
+        let needsRequest = progress == .needsRequest
         if progress == .set { recorder.answer(name)(.success(())) }
         if needsRequest {
             session.submit(.get(node, watch: id), deadline: .now + timeout, handler: recorder.requestHandler(name))
@@ -56,11 +56,11 @@ import Testing
     {
         let id = try #require(transport.watches.last).id
         session.complete(
-            id, failure.map { .failure(Refusal(code: $0, mayBeExecuted: false)) } ?? .success(.data([], Stat())))
+            id, failure.map { .failure(TransportError(code: $0, mayBeExecuted: false)) } ?? .success(.data([], Stat())))
     }
 
     private func reconnect(_ session: Session) {
-        session.linkChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
     }
 
     private func hasNoWatches(_ session: Session) -> Bool {
@@ -116,10 +116,10 @@ import Testing
         let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
+            on: parent, child: "node", handler: recorder.handler("first"), onResponse: recorder.answer("first"))
         // The second subscriber joins after the first has reserved the watch but before it sends its request.
         #expect(try !join(session, recorder, "second"))
-        transport.refusal.withLock { $0 = Refusal(code: .invalidArgument, mayBeExecuted: false) }
+        transport.submitError.withLock { $0 = TransportError(code: .invalidArgument, mayBeExecuted: false) }
         session.submit(.get(node, watch: id), deadline: .now + .seconds(60), handler: recorder.requestHandler("first"))
         #expect(recorder.newEntries == ["first: invalidArgument", "second: invalidArgument"])
         #expect(hasNoWatches(session))
@@ -209,7 +209,7 @@ import Testing
         let session = try Session.connected(over: transport)
         let late = Promise<Void>()
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
+            on: parent, child: "node", handler: recorder.handler("first"), onResponse: recorder.answer("first"))
         session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
             recorder.requestHandler("first")($0)
             late.resolve(())
@@ -230,7 +230,7 @@ import Testing
         let session = try Session.connected(over: transport, isConnected: false)
         let late = Promise<Void>()
         let (id, _) = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler("first"), answer: recorder.answer("first"))
+            on: parent, child: "node", handler: recorder.handler("first"), onResponse: recorder.answer("first"))
         #expect(try !join(session, recorder, "second"))
         session.submit(.get(node, watch: id), deadline: .now + .milliseconds(10)) {
             recorder.requestHandler("first")($0)
@@ -250,7 +250,7 @@ import Testing
         let (transport, recorder) = (RecordingTransport(), EventRecorder())
         let session = try Session.connected(over: transport)
         for name in ["first", "second"] { try join(session, recorder, name) }
-        session.linkChanged(.disconnected)
+        session.connectionChanged(.disconnected)
         #expect(recorder.newEntries == [])
         try answer(session, transport, .connectionLost)
         #expect(recorder.newEntries == ["first: connectionLost", "second: connectionLost"])
@@ -270,7 +270,7 @@ import Testing
         let session = try Session.connected(over: transport)
         try join(session, recorder, "first")
         try answer(session, transport)
-        session.linkChanged(.disconnected)
+        session.connectionChanged(.disconnected)
         let sentRequests = try ["second", "third"].map { try join(session, recorder, $0) }
         #expect(sentRequests == [true, false])
         reconnect(session)
@@ -290,7 +290,7 @@ import Testing
         let session = try Session.connected(over: transport)
         for name in ["first", "second"] { try join(session, recorder, name) }
         let id = try #require(transport.watches.first).id
-        session.linkChanged(.expired)
+        session.connectionChanged(.expired)
         #expect(
             recorder.newEntries.sorted() == [
                 "first: sessionExpired", "first: sessionExpired", "second: sessionExpired",
@@ -311,13 +311,13 @@ import Testing
         let session = try Session.connected(over: transport)
         try join(session, recorder, "first")
         let (second, _) = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler("second"), answer: recorder.answer("second"))
-        session.forgetWatch(second)
+            on: parent, child: "node", handler: recorder.handler("second"), onResponse: recorder.answer("second"))
+        session.unsubscribe(from: second)
         try answer(session, transport)
         let third = try session.joinWatch(
-            on: parent, child: "node", handler: recorder.handler("third"), answer: recorder.answer("third"))
+            on: parent, child: "node", handler: recorder.handler("third"), onResponse: recorder.answer("third"))
         #expect(third.progress == .set)
-        session.forgetWatch(third.id)
+        session.unsubscribe(from: third.id)
         #expect(recorder.newEntries == ["first: answer", "second: set"])
         try fire(session, transport)
         #expect(recorder.newEntries == ["first: event"])

@@ -19,7 +19,7 @@ import Testing
 
     private func fire(_ table: inout WatchTable, _ id: WatchID) {
         for handler in table.allFired(id) {
-            handler.tell(.success(Session.WatchNews(kind: .deleted, name: "one")))
+            handler.notify(.success(Session.WatchNotification(kind: .deleted, name: "one")))
         }
     }
 
@@ -33,8 +33,8 @@ import Testing
         #expect(table.bytes == bytes)
         _ = try #require(table.insert(path: path, list: .children) { _ in })
         #expect(table.bytes == 2 * bytes)
-        table.settle(first, failure: nil)
-        table.settle(second, failure: nil)
+        table.recordResponse(first, failure: nil)
+        table.recordResponse(second, failure: nil)
         #expect(table.allFired(first).count == 2)
         #expect(table.allFired(first).isEmpty)
         #expect(table.bytes == bytes)
@@ -66,13 +66,13 @@ import Testing
         let calls = Calls()
         let handler1 = calls.handler(1)
         let first = try #require(table.insert(path: path, list: .data) { handler1($0) })
-        table.settle(first, failure: nil)
+        table.recordResponse(first, failure: nil)
         let handler2 = calls.handler(2)
         let second = try #require(table.insert(path: path, list: .data) { handler2($0) })
         fire(&table, first)
         #expect(calls.all == [1])
         // The response to the second subscriber's request sets the watch again, under the same key.
-        table.settle(second, failure: nil)
+        table.recordResponse(second, failure: nil)
         fire(&table, second)
         #expect(calls.all == [1, 2])
         #expect(table.count == 0)
@@ -82,14 +82,14 @@ import Testing
         var table = WatchTable(prefixLength: 0)
         for _ in 0..<1000 {
             let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
-            table.settle(id, failure: nil)
-            table.forget(id)
+            table.recordResponse(id, failure: nil)
+            table.unsubscribe(id)
         }
         #expect(table.count == 1)
         let calls = Calls()
         let handler7 = calls.handler(7)
         let last = try #require(table.insert(path: path, list: .data) { handler7($0) })
-        table.settle(last, failure: nil)
+        table.recordResponse(last, failure: nil)
         fire(&table, last)
         #expect(calls.all == [7])
         #expect(table.count == 0)
@@ -99,7 +99,7 @@ import Testing
     private func join(
         _ table: inout WatchTable, _ handler: @escaping Session.WatchHandler = { _ in Issue.record("unexpected event") }
     ) throws -> (id: WatchID, progress: WatchTable.Progress) {
-        let place = table.join(path: path, list: .data, handler: handler, answer: { _ in })
+        let place = table.join(path: path, list: .data, handler: handler, onResponse: { _ in })
         return try #require(place)
     }
 
@@ -109,11 +109,11 @@ import Testing
         let (handler1, handler2, handler3) = (calls.handler(1), calls.handler(2), calls.handler(3))
         // No request has been sent for this watch yet.
         let first = try join(&table, handler1)
-        #expect(first.progress == .unasked)
+        #expect(first.progress == .needsRequest)
         // The response has not arrived yet, so both subscribers share it.
         let early = try join(&table, handler2)
-        #expect(early.progress == .asked)
-        let notified = table.settle(first.id, failure: nil)
+        #expect(early.progress == .requested)
+        let notified = table.recordResponse(first.id, failure: nil)
         #expect(notified.count == 1)
         let second = try join(&table, handler3)
         #expect(second.progress == .set)
@@ -121,7 +121,7 @@ import Testing
         #expect(calls.all == [1, 2, 3])
         #expect(table.count == 0)
         let late = try join(&table)
-        #expect(late.progress == .unasked)
+        #expect(late.progress == .needsRequest)
     }
 
     @Test func followerIsNotifiedWhenSharedRequestFails() throws {
@@ -129,8 +129,8 @@ import Testing
         for failure in [ZooKeeperError.Code.noNode, .connectionLost] {
             let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
             let second = try join(&table)
-            #expect(second.progress == .asked)
-            let notified = table.settle(first, failure: failure)
+            #expect(second.progress == .requested)
+            let notified = table.recordResponse(first, failure: failure)
             #expect(notified.count == 1)
             #expect(table.count == 0)
             #expect(table.bytes == 0)
@@ -142,7 +142,7 @@ import Testing
         let first = try #require(table.insert(path: path, list: .data) { _ in })
         let second = try #require(table.insert(path: path, list: .data) { _ in })
         let third = try join(&table)
-        #expect(third.progress == .asked)
+        #expect(third.progress == .requested)
         // The second request is still pending, so the follower keeps waiting.
         let early = table.withdraw(first)
         #expect(early.isEmpty)
@@ -159,9 +159,9 @@ import Testing
         let first = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
         let second = try join(&table, handler2)
         let third = try join(&table)
-        table.forget(first)
-        table.forget(third.id)
-        let notified = table.settle(first, failure: nil)
+        table.unsubscribe(first)
+        table.unsubscribe(third.id)
+        let notified = table.recordResponse(first, failure: nil)
         #expect(notified.count == 2)
         fire(&table, second.id)
         #expect(calls.all == [2])
@@ -173,11 +173,11 @@ import Testing
         let calls = Calls()
         let (handler1, handler2, handler3) = (calls.handler(1), calls.handler(2), calls.handler(3))
         let first = try #require(table.insert(path: path, list: .data) { handler1($0) })
-        table.settle(first, failure: nil)
+        table.recordResponse(first, failure: nil)
         table.connectionChanged()
         let second = try join(&table, handler2)
-        #expect(second.progress == .unasked)
-        table.settle(second.id, failure: nil)
+        #expect(second.progress == .needsRequest)
+        table.recordResponse(second.id, failure: nil)
         let third = try join(&table, handler3)
         #expect(third.progress == .set)
         fire(&table, first)
@@ -188,16 +188,16 @@ import Testing
     @Test func watchesInDifferentListsAreNotShared() throws {
         var table = WatchTable(prefixLength: 0)
         let exists = try #require(table.insert(path: path, list: .exists) { _ in })
-        table.settle(exists, failure: nil)
+        table.recordResponse(exists, failure: nil)
         let get = try join(&table)
-        #expect(get.progress == .unasked)
+        #expect(get.progress == .needsRequest)
     }
 
     @Test func unsubscribedWatchUsesBudgetUntilItFires() throws {
         var table = WatchTable(prefixLength: 0)
         let id = try #require(table.insert(path: path, list: .data) { _ in Issue.record("unexpected event") })
-        table.forget(id)
-        table.settle(id, failure: nil)
+        table.unsubscribe(id)
+        table.recordResponse(id, failure: nil)
         #expect(table.bytes > 0)
         fire(&table, id)
         #expect(table.bytes == 0)
@@ -209,8 +209,8 @@ import Testing
             try #require(table.insert(path: .root, child: "n\(number)", list: .exists) { _ in })
         }
         // The request for the last watch is still pending.
-        for id in ids.dropLast() { table.settle(id, failure: .noNode) }
-        for id in ids.dropFirst() { table.forget(id) }
+        for id in ids.dropLast() { table.recordResponse(id, failure: .noNode) }
+        for id in ids.dropFirst() { table.unsubscribe(id) }
         #expect(table.unused(atMost: 1).count == 1)
         let unused = table.unused(atMost: 100)
         #expect(Set(unused.map(\.path.string)) == ["/n1", "/n2"])
@@ -233,9 +233,9 @@ import Testing
         let get = try #require(table.insert(path: path, list: .data) { _ in })
         let exists = try #require(table.insert(path: path, list: .exists) { _ in })
         let forbidden = try #require(table.insert(path: path, list: .children) { _ in })
-        table.settle(get, failure: .noNode)
-        table.settle(exists, failure: .noNode)
-        table.settle(forbidden, failure: .notAuthorized)
+        table.recordResponse(get, failure: .noNode)
+        table.recordResponse(exists, failure: .noNode)
+        table.recordResponse(forbidden, failure: .notAuthorized)
         #expect(table.count == 1)
         #expect(table.allFired(exists).count == 1)
         #expect(table.count == 0)

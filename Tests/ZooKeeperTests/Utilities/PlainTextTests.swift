@@ -9,7 +9,7 @@ import ZooKeeper
         ("\u{200F}\u{FEFF}\u{200B}", "???"), ("👩‍💻 می‌خواهم", "👩‍💻 می‌خواهم"), ("日本", "日本"),
     ])
     func terminalControlCharactersAreReplaced(text: String, expected: String) {
-        #expect(Array(text.plain.unicodeScalars) == Array(expected.unicodeScalars))
+        #expect(Array(text.sanitized.unicodeScalars) == Array(expected.unicodeScalars))
     }
 
     @Test func errorDescriptionSanitizesPathAndDetail() throws {

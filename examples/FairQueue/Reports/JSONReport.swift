@@ -90,7 +90,9 @@ struct JSONReport: Report {
     }
 
     static func line(_ event: EnsembleEvent, _ start: Message.Start) -> JSONLine {
-        if case .gaveAway(let cancellation) = event.kind { return line(cancellation, deleted: event.instant, start) }
+        if case .holderNodeDeleted(let cancellation) = event.kind {
+            return line(cancellation, deleted: event.instant, start)
+        }
         var line = JSONLine(event: event.kind.name)
         line.add("member", event.member)
         if case .memberFailed(let reason) = event.kind { line.add("reason", reason) }
@@ -104,7 +106,7 @@ struct JSONReport: Report {
         _ start: Message.Start
     ) -> JSONLine {
         var line = JSONLine(
-            event: EnsembleEvent.Kind.gaveAway(cancellation).name,
+            event: EnsembleEvent.Kind.holderNodeDeleted(cancellation).name,
             worker: cancellation.worker,
             round: cancellation.round,
             place: cancellation.place
@@ -118,7 +120,7 @@ struct JSONReport: Report {
 
     static func line(_ summary: Summary) -> JSONLine {
         var line = JSONLine(event: "summary")
-        line.add("ok", summary.isGood && !summary.isInterrupted)
+        line.add("ok", summary.passed && !summary.isInterrupted)
         line.add("workers", summary.plan.workers)
         line.add("rounds", summary.plan.rounds)
         line.add("acquisitions", summary.acquisitions)
@@ -133,7 +135,7 @@ struct JSONReport: Report {
         line.add("recoveryBoundMs", summary.plan.crashRound == nil ? nil : summary.recoveryBound)
         line.add("leaderKills", summary.killedLeaders.count)
         line.add("pauseMs", summary.pause)
-        line.add("partitions", summary.cutOff.count)
+        line.add("partitions", summary.partitionedMembers.count)
         line.add("cancelled", summary.cancelled)
         line.add("marginMs", summary.margin)
         line.add("lost", summary.losses)
@@ -176,7 +178,7 @@ extension EnsembleEvent.Kind {
         case .leaderElected: "leaderElected"
         case .memberRestarted: "memberRestarted"
         case .followerCutOff: "followerCutOff"
-        case .gaveAway: "cancelled"
+        case .holderNodeDeleted: "cancelled"
         case .partitionHealed: "partitionHealed"
         case .memberFailed: "memberFailed"
         }

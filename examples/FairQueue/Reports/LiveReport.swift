@@ -53,7 +53,7 @@ struct LiveReport: Report {
     }
 
     mutating func refresh() {
-        board.beat += 1
+        board.spinnerFrame += 1
         draw()
     }
 
@@ -65,11 +65,11 @@ struct LiveReport: Report {
         }
         // Omit the queue, which is now empty.
         let columns = Terminal.size.columns
-        let head = [StyledLine(), board.title(glyphs), StyledLine(), board.strip(columns, glyphs), StyledLine()]
+        let head = [StyledLine(), board.title(glyphs), StyledLine(), board.turnHistory(columns, glyphs), StyledLine()]
         let table = SummaryTable.lines(summary, glyphs) + [StyledLine()]
         // The table's lines may wrap in a narrow window. That is harmless, because they are never redrawn.
         clear()
-        let lines = head.map { $0.cut(to: columns - 1) } + table
+        let lines = head.map { $0.truncated(to: columns - 1) } + table
         Terminal.write(lines.map { painter.paint($0) + "\n" }.joined() + Self.showCursor)
     }
 

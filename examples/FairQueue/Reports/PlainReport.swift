@@ -49,7 +49,7 @@ struct PlainReport: Report {
             case .leaderElected: "elected leader"
             case .memberRestarted: "restarted"
             case .followerCutOff: "partitioned from the other servers, but still serving the holder"
-            case .gaveAway(let cancellation):
+            case .holderNodeDeleted(let cancellation):
                 "expired the session of worker \(cancellation.worker), " + cancellation.comparison(to: event.instant)
             case .partitionHealed: "reconnected to the other servers"
             case .memberFailed(let reason): "failed: \(reason)"

@@ -9,12 +9,12 @@ extension QueueBoard {
             let others = 11
             lines += [queueLine(glyphs), StyledLine()]
             lines += rows(at: now, columns: size.columns, limit: max(1, size.rows - others), glyphs)
-            lines += [StyledLine(), strip(size.columns, glyphs), progress(at: now, start, size.columns, glyphs)]
+            lines += [StyledLine(), turnHistory(size.columns, glyphs), progress(at: now, start, size.columns, glyphs)]
             lines += [StyledLine(), incident(at: now, start, glyphs)]
         } else {
             lines.append(startupLine(glyphs))
         }
-        return lines.map { $0.cut(to: size.columns - 1) }
+        return lines.map { $0.truncated(to: size.columns - 1) }
     }
 
     func title(_ glyphs: Glyphs) -> StyledLine {
@@ -26,7 +26,7 @@ extension QueueBoard {
     }
 
     private func startupLine(_ glyphs: Glyphs) -> StyledLine {
-        var line = StyledLine("  \(glyphs.spinner[beat % glyphs.spinner.count]) ", .good)
+        var line = StyledLine("  \(glyphs.spinner[spinnerFrame % glyphs.spinner.count]) ", .good)
         switch stage {
         case nil, .running: break
         case .startingServers(1): line.add("starting a ZooKeeper server \(glyphs.ellipsis)")
@@ -43,7 +43,7 @@ extension QueueBoard {
         let order = order
         var line = StyledLine("  lock ", .faint)
         let holders = order.filter(\.isHolding)
-        if let stopped = order.first(where: \.isCutShort), recovery == nil, cutOff?.givenAway == nil {
+        if let stopped = order.first(where: \.isCutShort), recovery == nil, partition?.deletedAt == nil {
             line.add("[\(stopped.worker) \(glyphs.cross)]", .bad)
         } else if holders.isEmpty {
             line.add("[ ]", .faint)
@@ -58,7 +58,7 @@ extension QueueBoard {
     }
 
     /// Lists the holders so far. If they do not all fit, only the most recent ones are shown.
-    func strip(_ columns: Int, _ glyphs: Glyphs) -> StyledLine {
+    func turnHistory(_ columns: Int, _ glyphs: Glyphs) -> StyledLine {
         let marks = turns.map { turn in
             turn.isCutShort
                 ? StyledLine("\(turn.worker)\(glyphs.cross)", .bad) : StyledLine("\(turn.worker)", .worker(turn.worker))

@@ -7,22 +7,22 @@ extension QueueBoard {
         _ start: Message.Start,
         _ glyphs: Glyphs
     ) -> StyledLine {
-        if let failure = cutOffFailure { return StyledLine("  \(glyphs.cross) \(failure)", .bad) }
-        if let state = cutOff { return partitionReport(state, at: now, glyphs) }
+        if let failure = partitionFailure { return StyledLine("  \(glyphs.cross) \(failure)", .bad) }
+        if let state = partition { return partitionReport(state, at: now, glyphs) }
         return leaderLoss.map { leaderReport($0, at: now, glyphs) } ?? crashReport(start, glyphs)
     }
 
     private func leaderReport(_ loss: LeaderLoss, at now: ContinuousClock.Instant, _ glyphs: Glyphs) -> StyledLine {
         if let failure = loss.failure { return StyledLine("  \(glyphs.cross) server \(loss.killed): \(failure)", .bad) }
-        let pause = isComplete ? .zero : standstill.current(at: now)
+        let pause = isComplete ? .zero : stallTracker.current(at: now)
         // Ignore short pauses, because a normal handover also takes a moment.
         let isStalled = pause > .milliseconds(100)
         var line: StyledLine
         if let next = loss.next, !isStalled {
             line = StyledLine("  \(glyphs.check) ", .good)
             line.add("server \(next) is the leader")
-            if loss.isWhole { line.add(", server \(loss.killed) is back") }
-            if let longest = standstill.longest { line.add("; the queue stalled for \(longest.brief)") }
+            if loss.isRestored { line.add(", server \(loss.killed) is back") }
+            if let longest = stallTracker.longest { line.add("; the queue stalled for \(longest.brief)") }
         } else {
             line = StyledLine("  \(glyphs.cross) kill -9", .bad)
             line.add(" of the leader, server \(loss.killed)")
@@ -47,8 +47,10 @@ extension QueueBoard {
         return line
     }
 
-    private func partitionReport(_ state: CutOff, at now: ContinuousClock.Instant, _ glyphs: Glyphs) -> StyledLine {
-        guard let cancellation = state.cancellation, let deletedAt = state.givenAway else {
+    private func partitionReport(_ state: PartitionState, at now: ContinuousClock.Instant, _ glyphs: Glyphs)
+        -> StyledLine
+    {
+        guard let cancellation = state.cancellation, let deletedAt = state.deletedAt else {
             var line = StyledLine("  \(glyphs.cross) partition", .bad)
             line.add(": the holder's server \(state.member) isolated for \((now - state.since).stopwatch)")
             if let stopped = state.stopped {

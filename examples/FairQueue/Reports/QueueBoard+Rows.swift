@@ -47,7 +47,7 @@ extension QueueBoard {
             add(ahead == 1 ? "next" : "\(ahead) ahead", .plain, since: since)
             let length = (now - since) / longest * Double(barWidth(line, columns))
             line.add(String(repeating: glyphs.wait, count: Int(length)), .worker(member.worker))
-        case .away:
+        case .idle:
             add(member.round == 0 ? "" : "rejoining", .faint, since: nil)
         case .crashed(let since):
             add("killed", .bad, since: since)

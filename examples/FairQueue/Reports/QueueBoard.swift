@@ -2,7 +2,7 @@
 struct QueueBoard: Sendable {
     enum State: Equatable, Sendable {
         /// The worker is not in the queue, because it is between turns or has not started.
-        case away
+        case idle
         case waiting(Place, since: ContinuousClock.Instant)
         case holding(Place, since: ContinuousClock.Instant)
         case crashed(since: ContinuousClock.Instant)
@@ -15,7 +15,7 @@ struct QueueBoard: Sendable {
     struct Member: Equatable, Sendable {
         var worker: Int
         var round = 0
-        var state = State.away
+        var state = State.idle
     }
 
     struct Turn: Equatable, Sendable {
@@ -33,19 +33,19 @@ struct QueueBoard: Sendable {
     struct LeaderLoss: Equatable, Sendable {
         var killed: Int
         var next: Int?
-        var isWhole = false
+        var isRestored = false
         var failure: String?
     }
 
     /// The state of the partition and of the holder that it isolates.
-    struct CutOff: Equatable, Sendable {
+    struct PartitionState: Equatable, Sendable {
         var member: Int
         var since: ContinuousClock.Instant
         /// When the holder stopped.
         var stopped: ContinuousClock.Instant?
         var cancellation: Cancellation?
         /// When the leader deleted the holder's znode.
-        var givenAway: ContinuousClock.Instant?
+        var deletedAt: ContinuousClock.Instant?
         var isHealed = false
     }
 
@@ -57,16 +57,16 @@ struct QueueBoard: Sendable {
     private(set) var turns: [Turn] = []
     private(set) var recovery: Recovery?
     private(set) var leaderLoss: LeaderLoss?
-    private(set) var cutOff: CutOff?
+    private(set) var partition: PartitionState?
     /// The error from a failed attempt to partition the follower.
-    private(set) var cutOffFailure: String?
-    private(set) var standstill: Standstill
+    private(set) var partitionFailure: String?
+    private(set) var stallTracker: StallTracker
     /// The animation frame of the spinner.
-    var beat = 0
+    var spinnerFrame = 0
 
     init(_ plan: Plan) {
         self.plan = plan
-        standstill = Standstill(hold: plan.hold)
+        stallTracker = StallTracker(hold: plan.hold)
         members = (1...plan.workers).map { Member(worker: $0) }
     }
 
@@ -77,7 +77,7 @@ struct QueueBoard: Sendable {
     mutating func apply(_ entry: History.Entry) {
         let event = entry.event
         guard members.indices.contains(event.worker - 1) else { return }
-        standstill.add(event)
+        stallTracker.add(event)
         let isLast = event.round == plan.rounds
         let state: State
         switch event.kind {
@@ -88,10 +88,10 @@ struct QueueBoard: Sendable {
             turns.append(Turn(worker: event.worker))
             if let recovery = entry.recovery { self.recovery = Recovery(worker: event.worker, duration: recovery) }
         case .released, .lost:
-            state = isLast ? .done : .away
+            state = isLast ? .done : .idle
         case .cancelled:
             state = .cancelled(since: event.instant)
-            cutOff?.stopped = event.instant
+            partition?.stopped = event.instant
             cutShortTurn(of: event.worker)
         case .crashed(_, _, let killed):
             state = .crashed(since: killed)
@@ -110,16 +110,16 @@ struct QueueBoard: Sendable {
         switch event.kind {
         case .leaderKilled:
             leaderLoss = LeaderLoss(killed: event.member)
-            standstill.leaderKilled(at: event.instant)
+            stallTracker.leaderKilled(at: event.instant)
         case .leaderElected: leaderLoss?.next = event.member
-        case .memberRestarted: leaderLoss?.isWhole = true
-        case .followerCutOff: cutOff = CutOff(member: event.member, since: event.instant)
-        case .gaveAway(let cancellation):
-            cutOff?.cancellation = cancellation
-            cutOff?.givenAway = event.instant
-        case .partitionHealed: cutOff?.isHealed = true
+        case .memberRestarted: leaderLoss?.isRestored = true
+        case .followerCutOff: partition = PartitionState(member: event.member, since: event.instant)
+        case .holderNodeDeleted(let cancellation):
+            partition?.cancellation = cancellation
+            partition?.deletedAt = event.instant
+        case .partitionHealed: partition?.isHealed = true
         case .memberFailed(let reason) where plan.partitionRound != nil:
-            cutOffFailure = "server \(event.member): \(reason)"
+            partitionFailure = "server \(event.member): \(reason)"
         case .memberFailed(let reason):
             var loss = leaderLoss ?? LeaderLoss(killed: event.member)
             loss.failure = reason
@@ -143,7 +143,7 @@ extension QueueBoard.State {
         switch self {
         case .holding: 0
         case .waiting: 1
-        case .away: 2
+        case .idle: 2
         case .crashed, .cancelled: 3
         case .failed: 4
         case .done: 5
@@ -153,7 +153,7 @@ extension QueueBoard.State {
     fileprivate var token: Int64 {
         switch self {
         case .holding(let place, _), .waiting(let place, _): place.token
-        case .away, .crashed, .cancelled, .failed, .done: 0
+        case .idle, .crashed, .cancelled, .failed, .done: 0
         }
     }
 }

@@ -29,7 +29,7 @@ struct StyledLine: Equatable, Sendable {
     var width: Int { pieces.reduce(0) { $0 + $1.text.columns } }
 
     /// Truncates the line to the given width, because a wrapped line would break redrawing.
-    func cut(to columns: Int) -> StyledLine {
+    func truncated(to columns: Int) -> StyledLine {
         var line = StyledLine()
         var room = columns
         for piece in pieces {

@@ -39,7 +39,7 @@ enum SummaryTable {
             )
         }
         if plan.partitionRound != nil {
-            let partitioned = summary.cutOff.map { "server \($0)" }.joined(separator: ", ")
+            let partitioned = summary.partitionedMembers.map { "server \($0)" }.joined(separator: ", ")
             lines.append(
                 row(
                     "partition",
@@ -53,13 +53,13 @@ enum SummaryTable {
         var last = StyledLine("  ")
         if summary.isInterrupted {
             last.add("interrupted", .strong)
-            last.add(summary.isGood ? ", no problems so far" : "")
-        } else if summary.isGood {
+            last.add(summary.passed ? ", no problems so far" : "")
+        } else if summary.passed {
             last.add("\(glyphs.check) all checks passed", .good)
         }
-        if !summary.isGood {
+        if !summary.passed {
             last.add(last.width > 2 ? ": " : "")
-            last.add("\(glyphs.cross) " + summary.complaints.joined(separator: "; "), .bad)
+            last.add("\(glyphs.cross) " + summary.problems.joined(separator: "; "), .bad)
         }
         lines.append(last)
         return lines

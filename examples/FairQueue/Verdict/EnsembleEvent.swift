@@ -15,7 +15,7 @@ struct EnsembleEvent: Equatable, Sendable {
         /// The member is a follower and was partitioned from the others in both directions.
         case followerCutOff
         /// The member is the leader and deleted the partitioned holder's znode, which frees the lock.
-        case gaveAway(Cancellation)
+        case holderNodeDeleted(Cancellation)
         /// The partitioned member can reach the others again.
         case partitionHealed
         /// An operation on the member failed.

@@ -3,7 +3,7 @@ import ToolArguments
 /// The result of a run.
 struct Summary: Equatable, Sendable {
     var plan: Plan
-    var verdict: Judge.Verdict
+    var verdict: FairnessChecker.Verdict
     var acquisitions: Int
     var median: Duration?
     var p99: Duration?
@@ -17,7 +17,7 @@ struct Summary: Equatable, Sendable {
     /// The longest stall of the queue after the leader was killed.
     var pause: Duration?
     /// The followers that were partitioned while the holder was connected to them.
-    var cutOff: [Int]
+    var partitionedMembers: [Int]
     /// The number of holders that were notified to stop because their follower was partitioned. Their turns count, and
     /// last until they stopped.
     var cancelled: Int
@@ -45,7 +45,7 @@ struct Summary: Equatable, Sendable {
             if case .crashed(_, _, let killed) = event.kind { killed } else { nil }
         }
         self.plan = plan
-        verdict = Judge.verdict(on: events)
+        verdict = FairnessChecker.verdict(on: events)
         acquisitions = waits.count
         median = Percentile.of(waits, 50)
         p99 = Percentile.of(waits, 99)
@@ -57,10 +57,10 @@ struct Summary: Equatable, Sendable {
             }.min().map { $0 - killed }
         }
         self.recoveryBound = recoveryBound
-        var stallTracker = Standstill(hold: plan.hold)
+        var stallTracker = StallTracker(hold: plan.hold)
         killedLeaders = []
         ensembleFailures = []
-        cutOff = []
+        partitionedMembers = []
         for event in history.ensembleEvents(before: interruption) {
             switch event.kind {
             case .leaderKilled:
@@ -69,8 +69,8 @@ struct Summary: Equatable, Sendable {
             case .memberFailed(let reason):
                 ensembleFailures.append("server \(event.member): \(reason)")
             case .followerCutOff:
-                cutOff.append(event.member)
-            case .gaveAway(let cancellation):
+                partitionedMembers.append(event.member)
+            case .holderNodeDeleted(let cancellation):
                 let margin = cancellation.margin(to: event.instant)
                 self.margin = min(self.margin ?? margin, margin)
             case .leaderElected, .memberRestarted, .partitionHealed:
@@ -86,7 +86,7 @@ struct Summary: Equatable, Sendable {
     }
 
     /// The failed checks, including reasons why the run is inconclusive. Empty if the run passed.
-    var complaints: [String] {
+    var problems: [String] {
         var problems: [String] = []
         func report(_ text: String, if condition: Bool) {
             if condition { problems.append(text) }
@@ -111,8 +111,8 @@ struct Summary: Equatable, Sendable {
             report("the queue did not resume after the leader was killed", if: !killedLeaders.isEmpty && pause == nil)
         }
         if plan.partitionRound != nil {
-            report("no follower was partitioned", if: cutOff.isEmpty)
-            report("the partitioned holder was not notified to stop", if: !cutOff.isEmpty && cancelled == 0)
+            report("no follower was partitioned", if: partitionedMembers.isEmpty)
+            report("the partitioned holder was not notified to stop", if: !partitionedMembers.isEmpty && cancelled == 0)
             report(
                 "the leader was not seen to delete the holder's znode",
                 if: cancelled > 0 && margin == nil && ensembleFailures.isEmpty
@@ -131,7 +131,7 @@ struct Summary: Equatable, Sendable {
         return problems
     }
 
-    var isGood: Bool { complaints.isEmpty }
+    var passed: Bool { problems.isEmpty }
 }
 
 extension Int {

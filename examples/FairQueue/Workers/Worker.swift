@@ -7,11 +7,11 @@ struct Worker: Codable, Sendable {
     var rounds: Int
     var hold: Duration
     /// How long the worker waits for the lock before it considers the run stuck.
-    var patience: Duration
+    var acquireTimeout: Duration
     /// The round in which the worker holds the lock until it is killed.
     var crashRound: Int?
     /// The round in which the worker holds the lock until its lease is lost.
-    var cutOffRound: Int?
+    var partitionRound: Int?
 
     /// Runs all rounds. If the task is cancelled, the worker releases the lock or leaves the queue, and returns early.
     func run(_ lock: DistributedLock, report: @escaping @Sendable (Event) -> Void) async {
@@ -34,7 +34,7 @@ struct Worker: Codable, Sendable {
         _ report: @escaping @Sendable (Event) -> Void
     ) async throws(LockError) {
         let requested = ContinuousClock.now
-        let lease = try await lock.acquire(timeout: patience) { position in
+        let lease = try await lock.acquire(timeout: acquireTimeout) { position in
             let place = Place(node: position.node.string, token: position.fencingToken.rawValue)
             report(Event(worker: number, round: round, instant: .now, kind: .queued(place, ahead: position.ahead)))
         }
@@ -44,13 +44,13 @@ struct Worker: Codable, Sendable {
             Event(worker: number, round: round, instant: acquired, kind: .acquired(place, waited: acquired - requested))
         )
 
-        if round == cutOffRound { await workUntilLost(lease) } else { await work(untilKilled: round == crashRound) }
+        if round == partitionRound { await workUntilLost(lease) } else { await work(untilKilled: round == crashRound) }
 
         let isHeld = lease.isHeld
         let ended = ContinuousClock.now
         let held = ended - acquired
         let kind: Event.Kind =
-            switch (isHeld, round == cutOffRound) {
+            switch (isHeld, round == partitionRound) {
             case (true, _): .released(place, held: held)
             case (false, true): .cancelled(place, held: held)
             case (false, false): .lost(place, held: held)
@@ -68,7 +68,7 @@ struct Worker: Codable, Sendable {
                 }
             }
             // Let the run continue even if the partition never happens.
-            group.addTask { try? await Task.sleep(for: hold + Partition.patience) }
+            group.addTask { try? await Task.sleep(for: hold + Partition.timeout) }
             await group.next()
             group.cancelAll()
         }

@@ -11,6 +11,6 @@ extension Assignment {
 }
 
 /// Sends a message to the parent process, which receives it through its ``ProcessPool``.
-public func tellParent(_ message: some Encodable) throws {
+public func sendToParent(_ message: some Encodable) throws {
     try FileHandle.standardOutput.write(contentsOf: try JSONEncoder().encode(message) + Data("\n".utf8))
 }

@@ -14,7 +14,7 @@ public struct Report: Sendable {
     }
 
     /// Prints an event.
-    public func tell(_ event: some Event) {
+    public func emit(_ event: some Event) {
         write((canRedraw ? "\r\u{1B}[K" : "") + line(event) + "\n")
     }
 

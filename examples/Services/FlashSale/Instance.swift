@@ -24,19 +24,19 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     func run() async throws {
         // Ctrl-C is sent to every foreground process of the terminal. Leave it to the parent.
         signal(SIGINT, SIG_IGN)
-        endWithParent()
+        exitWithParent()
         let sale = assignment.sale
-        let client = try ZooKeeperClient(sale.place.configuration("flash-sale"))
+        let client = try ZooKeeperClient(sale.environment.configuration("flash-sale"))
         let shop = Shop(
             sale: sale, instance: assignment.number, client: client,
-            store: Store(database: try sale.place.openDatabase()))
+            store: Store(database: try sale.environment.openDatabase()))
         var application = Application(
             router: router(shop),
             configuration: .init(address: .hostname("127.0.0.1", port: assignment.port), backlog: 4096),
             onServerRunning: { channel in
-                if let port = channel.localAddress?.port { try? tellParent(port) }
+                if let port = channel.localAddress?.port { try? sendToParent(port) }
             },
-            logger: .ofErrors("flash-sale")
+            logger: .errorsOnly("flash-sale")
         )
         application.addServices(client)
         try await application.runService(gracefulShutdownSignals: [.sigterm])

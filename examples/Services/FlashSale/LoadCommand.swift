@@ -32,24 +32,25 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
         let report = Report(isJSON: options.json)
         let verdict = try await untilInterrupted {
             try await options.open { sale, processes, shops in
-                report.tell(Begun(buyers: buyers, pieces: sale.pieces, pages: shops, usesLock: sale.usesLock))
+                report.emit(Begun(buyers: buyers, pieces: sale.pieces, pages: shops, usesLock: sale.usesLock))
                 let start = ContinuousClock.now
-                let injector = Mishaps(crew: processes, sale: sale, report: report, isOn: faults)
+                let injector = FaultInjector(processes: processes, sale: sale, report: report, isOn: faults)
                 let done = Atomic(0)
-                let outcomes = try await Crowd(buyers: buyers, timeout: sale.patience + .seconds(10), shops: shops).buy
-                { outcome in
-                    if outcome == .bought { injector.sold() }
+                let outcomes = try await LoadGenerator(
+                    buyers: buyers, timeout: sale.lockTimeout + .seconds(10), shops: shops
+                ).buy { outcome in
+                    if outcome == .bought { injector.recordSale() }
                     let count = done.add(1, ordering: .relaxed).newValue
                     if count % 10 == 0 { report.showProgress("\(count) of \(buyers) buyers finished") }
                 }
                 let seconds = (ContinuousClock.now - start) / .seconds(1)
-                await injector.over()
-                let store = Store(database: try sale.place.openDatabase())
-                return Verdict(try await store.figures(), pieces: sale.pieces, outcomes, seconds: seconds)
+                await injector.waitUntilResumed()
+                let store = Store(database: try sale.environment.openDatabase())
+                return Verdict(try await store.totals(), pieces: sale.pieces, outcomes, seconds: seconds)
             }
         }
-        report.tell(verdict)
-        if !verdict.isGood { throw ExitCode(1) }
+        report.emit(verdict)
+        if !verdict.passed { throw ExitCode(1) }
     }
 
     private struct Begun: Report.Event {
@@ -75,7 +76,7 @@ struct Verdict: Report.Event {
     var refused: Int
     var seconds: Double
 
-    init(_ figures: Store.Figures, pieces: Int, _ outcomes: [Crowd.Outcome: Int], seconds: Double) {
+    init(_ figures: Store.Totals, pieces: Int, _ outcomes: [LoadGenerator.Outcome: Int], seconds: Double) {
         sold = figures.paid
         oversold = max(0, figures.paid + figures.reserved + figures.expired - pieces)
         soldOut = outcomes[.soldOut] ?? 0
@@ -85,7 +86,7 @@ struct Verdict: Report.Event {
         self.seconds = (seconds * 10).rounded() / 10
     }
 
-    var isGood: Bool { oversold == 0 && unanswered == 0 }
+    var passed: Bool { oversold == 0 && unanswered == 0 }
 
     var description: String {
         """

@@ -18,7 +18,7 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
         let options = options
         try await untilInterrupted {
             try await options.open { _, _, shops in
-                Report(isJSON: options.json).tell(Opened(pages: shops))
+                Report(isJSON: options.json).emit(Opened(pages: shops))
                 try await untilCancelled()
             }
         }

@@ -93,7 +93,7 @@ struct Receipt: Codable {
     }
 }
 
-private func respond(_ order: () async throws -> Shop.Answer) async throws -> Response {
+private func respond(_ order: () async throws -> Shop.OrderResult) async throws -> Response {
     do {
         switch try await order() {
         case .reserved(let order): return try Receipt(order).response(.created)
@@ -101,7 +101,7 @@ private func respond(_ order: () async throws -> Shop.Answer) async throws -> Re
         case .allReserved(let deadline): return try Receipt(.allReserved, until: deadline).response(.conflict)
         case .soldOut: return try Receipt(.soldOut).response(.conflict)
         }
-    } catch is Store.Refused {
+    } catch is Store.StaleToken {
         throw retryLater("this instance lost the lock and its write was rejected; retry the order")
     } catch let error as LockError {
         throw retryLater("\(error)")

@@ -3,7 +3,7 @@ import ExampleSupport
 
 /// The parameters of a sale.
 struct Sale: Codable, Sendable {
-    var place: Place
+    var environment: ExampleEnvironment
     var pieces: Int
     var shelves: Int
     var usesLock: Bool
@@ -13,11 +13,11 @@ struct Sale: Codable, Sendable {
     var reservation: Double
 
     /// How long a buyer waits for a shelf's lock. This allows time for 100 other buyers to be checked.
-    var patience: Duration { .seconds(30 + 100 * check) }
+    var lockTimeout: Duration { .seconds(30 + 100 * check) }
 }
 
 struct SaleOptions: ParsableArguments, Sendable {
-    @OptionGroup var place: PlaceOptions
+    @OptionGroup var environment: EnvironmentOptions
 
     @Option(help: "The number of shop instances.")
     var instances = 4
@@ -60,9 +60,9 @@ struct SaleOptions: ParsableArguments, Sendable {
             (0.1...86_400).contains(reservation), "--reservation \(reservation): must be between 0.1 and 86400 seconds")
     }
 
-    func sale(at environment: Place) -> Sale {
+    func sale(at environment: ExampleEnvironment) -> Sale {
         Sale(
-            place: environment, pieces: pieces, shelves: shelves, usesLock: !withoutLock, check: check,
+            environment: environment, pieces: pieces, shelves: shelves, usesLock: !withoutLock, check: check,
             reservation: reservation)
     }
 }

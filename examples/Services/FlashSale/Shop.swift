@@ -6,7 +6,7 @@ import ZooKeeperLocks
 /// Sells at most one item per order.
 struct Shop: Sendable {
     /// The result of an order.
-    enum Answer: Sendable {
+    enum OrderResult: Sendable {
         case reserved(Store.Order)
         /// The order already exists, because of a double click or a retry.
         case known(Store.Order)
@@ -25,7 +25,7 @@ struct Shop: Sendable {
     /// Far more stripes than shelves, because two shelves that share a stripe cannot be served concurrently.
     private static let stripes = 1024
 
-    func order(_ key: String, buyer: String) async throws -> Answer {
+    func order(_ key: String, buyer: String) async throws -> OrderResult {
         if let order = try await store.order(key) { return .known(order) }
         // Derive the first shelf from the key, so that duplicates of an order contend for the same lock.
         let first = Int(key.utf8.reduce(5381 as UInt32) { $0 &* 33 &+ UInt32($1) } % UInt32(sale.shelves))
@@ -34,7 +34,7 @@ struct Shop: Sendable {
             // Do not wait for the lock of a shelf that is already empty.
             let stocked = try await store.stockedShelves()
             guard let index = rest.firstIndex(where: stocked.contains) else {
-                if let lapse = try await store.earliestLapse() { return .allReserved(until: lapse) }
+                if let lapse = try await store.earliestExpiry() { return .allReserved(until: lapse) }
                 // An expired reservation may have returned an item to a shelf that this buyer has already tried.
                 return stocked.isEmpty ? .soldOut : .allReserved(until: Date().timeIntervalSince1970)
             }
@@ -42,15 +42,17 @@ struct Shop: Sendable {
         }
     }
 
-    private func sell(_ key: String, to buyer: String, from shelf: Int) async throws -> Answer? {
+    private func sell(_ key: String, to buyer: String, from shelf: Int) async throws -> OrderResult? {
         guard sale.usesLock else { return try await take(key, buyer, from: shelf, token: nil) }
-        return try await locks(label: buyer).withLock(Self.name(shelf), timeout: sale.patience) { lease in
+        return try await locks(label: buyer).withLock(Self.name(shelf), timeout: sale.lockTimeout) { lease in
             try await take(key, buyer, from: shelf, token: lease.fencingToken)
         }
     }
 
     /// The critical section: reads the stock, checks the buyer, and writes the reservation.
-    private func take(_ key: String, _ buyer: String, from shelf: Int, token: FencingToken?) async throws -> Answer? {
+    private func take(_ key: String, _ buyer: String, from shelf: Int, token: FencingToken?) async throws
+        -> OrderResult?
+    {
         if let order = try await store.order(key) { return .known(order) }
         let pieces = try await store.count(shelf: shelf, token: token)
         guard pieces > 0 else { return nil }
@@ -63,7 +65,7 @@ struct Shop: Sendable {
             return .reserved(order)
         } catch let error as DatabaseError where error.resultCode == .SQLITE_CONSTRAINT {
             // A duplicate of this order was filled from another shelf in the meantime.
-            return try await store.order(key).map(Answer.known)
+            return try await store.order(key).map(OrderResult.known)
         }
     }
 

@@ -21,7 +21,7 @@ struct Store: Sendable {
     }
 
     /// The current totals of the sale.
-    struct Figures: Codable, Equatable, Sendable {
+    struct Totals: Codable, Equatable, Sendable {
         /// The items that can be bought, including those of expired reservations.
         var left: Int
         /// The reservations that can still be paid.
@@ -34,12 +34,12 @@ struct Store: Sendable {
     }
 
     /// The token is stale, because a later holder has already accessed the shelf.
-    struct Refused: Error {}
+    struct StaleToken: Error {}
 
     let database: DatabasePool
 
     /// The database contains a sale with a different number of items or shelves.
-    struct OtherSale: Error, CustomStringConvertible {
+    struct SaleMismatch: Error, CustomStringConvertible {
         var pieces: Int
         var shelves: Int
         var description: String {
@@ -51,7 +51,7 @@ struct Store: Sendable {
     ///
     /// - Throws: ``SaleMismatch`` or `DatabaseError`.
     static func prepare(_ sale: Sale) throws {
-        try sale.place.openDatabase().write { database in
+        try sale.environment.openDatabase().write { database in
             try database.execute(
                 sql: """
                     CREATE TABLE IF NOT EXISTS sale (pieces INTEGER NOT NULL, shelves INTEGER NOT NULL);
@@ -62,10 +62,10 @@ struct Store: Sendable {
                     CREATE INDEX IF NOT EXISTS purchaseOfShelf ON purchase (shelf, state);
                     CREATE TABLE IF NOT EXISTS refusal (token INTEGER NOT NULL, latest INTEGER NOT NULL);
                     """)
-            if sale.place.hasNewServers { try database.execute(sql: "UPDATE shelf SET token = 0") }
+            if sale.environment.hasNewServers { try database.execute(sql: "UPDATE shelf SET token = 0") }
             if let known = try Row.fetchOne(database, sql: "SELECT pieces, shelves FROM sale") {
                 guard known[0] == sale.pieces, known[1] == sale.shelves else {
-                    throw OtherSale(pieces: known[0], shelves: known[1])
+                    throw SaleMismatch(pieces: known[0], shelves: known[1])
                 }
                 return
             }
@@ -90,14 +90,14 @@ struct Store: Sendable {
         return order
     }
 
-    func figures() async throws -> Figures {
+    func totals() async throws -> Totals {
         try await database.read { database in
             func count(_ sql: String) throws -> Int { try Int.fetchOne(database, sql: sql) ?? 0 }
             let expired =
                 try Int.fetchOne(
                     database, sql: "SELECT count(*) FROM purchase WHERE state = 'reserved' AND payBy < ?",
                     arguments: [Date().timeIntervalSince1970]) ?? 0
-            return Figures(
+            return Totals(
                 left: try count("SELECT sum(pieces) FROM shelf") + expired,
                 reserved: try count("SELECT count(*) FROM purchase WHERE state = 'reserved'") - expired,
                 expired: expired,
@@ -120,7 +120,7 @@ struct Store: Sendable {
     }
 
     /// Returns when the earliest reservation expires, in seconds since 1970, or `nil` if nothing is reserved.
-    func earliestLapse() async throws -> Double? {
+    func earliestExpiry() async throws -> Double? {
         try await database.read {
             try Double.fetchOne($0, sql: "SELECT min(payBy) FROM purchase WHERE state = 'reserved'")
         }
@@ -182,7 +182,7 @@ struct Store: Sendable {
                 arguments: [token, shelf])
             return nil
         }
-        guard let result else { throw Refused() }
+        guard let result else { throw StaleToken() }
         return result
     }
 }

@@ -24,7 +24,7 @@ struct View: Codable, Equatable, Sendable {
     var pieces: Int
     var usesLock: Bool
     var instance: Int
-    var figures = Store.Figures(left: 0, reserved: 0, expired: 0, paid: 0, refused: 0)
+    var figures = Store.Totals(left: 0, reserved: 0, expired: 0, paid: 0, refused: 0)
     var shelves: [Shelf] = []
 
     /// The maximum number of buyers shown for each queue.
@@ -57,7 +57,7 @@ struct View: Codable, Equatable, Sendable {
                 var last: (view: View, sent: ContinuousClock.Instant)?
                 while true {
                     var view = View(pieces: shop.sale.pieces, usesLock: shop.sale.usesLock, instance: shop.instance)
-                    view.figures = try await shop.store.figures()
+                    view.figures = try await shop.store.totals()
                     view.shelves = cache.shelves
                     // Send even if nothing has changed, because only a failed write reveals that the page was closed.
                     if view != last?.view || last.map({ .now - $0.sent > .seconds(10) }) ?? true {

@@ -31,12 +31,12 @@ struct Herd: AsyncParsableCommand, Sendable {
     func run() async throws {
         let (waiters, servers, report) = (waiters, servers, Report(isJSON: json))
         try await untilInterrupted {
-            try await Place.with(servers: servers) { environment in
+            try await ExampleEnvironment.with(servers: servers) { environment in
                 report.showProgress("connecting \(waiters) waiters")
                 try await environment.withClients(waiters) { clients in
                     for watched in Queue.Watched.allCases {
                         let queue = try Queue(watched)
-                        report.tell(try await queue.run(clients))
+                        report.emit(try await queue.run(clients))
                     }
                 }
             }
@@ -44,7 +44,7 @@ struct Herd: AsyncParsableCommand, Sendable {
     }
 }
 
-extension Place {
+extension ExampleEnvironment {
     /// Runs `body` with the given number of clients, and then closes them.
     fileprivate func withClients<R: Sendable>(_ count: Int, _ body: ([ZooKeeperClient]) async throws -> R) async throws
         -> R

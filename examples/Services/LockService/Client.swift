@@ -7,11 +7,11 @@ import NIOHTTP1
 struct Client {
     var number: Int
     var addresses: [String]
-    var judge: Judge
+    var checker: HolderChecker
 
     private struct Reply {
         var status: UInt
-        var claim: ClaimAnswer?
+        var claim: ClaimResponse?
         /// When the request was sent. `certainFor` counts from here, because the response may have been delayed.
         var sent: ContinuousClock.Instant
 
@@ -27,7 +27,7 @@ struct Client {
     }
 
     private func claim(_ lock: String, until end: ContinuousClock.Instant) async -> (
-        ClaimAnswer, certainUntil: ContinuousClock.Instant
+        ClaimResponse, certainUntil: ContinuousClock.Instant
     )? {
         let entered = await send(
             .POST, "/\(lock)/claims?wait=5", body: #"{"owner": "client \#(number)", "lifetime": 10}"#)
@@ -55,10 +55,10 @@ struct Client {
     }
 
     /// Holds the lock briefly or, for every tenth client, long enough that the claim must be renewed.
-    private func hold(_ lock: String, _ claim: ClaimAnswer, certainUntil: ContinuousClock.Instant) async {
+    private func hold(_ lock: String, _ claim: ClaimResponse, certainUntil: ContinuousClock.Instant) async {
         guard let secret = claim.secret, let token = claim.token else { return }
         var certainUntil = certainUntil
-        judge.granted(lock, to: number, token: token, certainUntil: certainUntil)
+        checker.granted(lock, to: number, token: token, certainUntil: certainUntil)
         let done = ContinuousClock.now + (number % 10 == 0 ? .seconds(2) : .milliseconds(Int.random(in: 5...50)))
         var isLost = false
         while ContinuousClock.now < done, !isLost {
@@ -67,12 +67,12 @@ struct Client {
             let reply = await send(.GET, "/\(lock)/claims/\(claim.claim)", secret: secret)
             if let reply, reply.claim?.certainFor != nil {
                 certainUntil = max(certainUntil, reply.certainUntil)
-                judge.renewed(lock, by: number, certainUntil: certainUntil)
+                checker.renewed(lock, by: number, certainUntil: certainUntil)
             } else {
                 isLost = reply?.status == 410 || ContinuousClock.now >= certainUntil
             }
         }
-        judge.left(lock, by: number, wasLost: isLost)
+        checker.left(lock, by: number, wasLost: isLost)
         _ = await send(.DELETE, "/\(lock)/claims/\(claim.claim)", secret: secret)
     }
 
@@ -84,13 +84,13 @@ struct Client {
         request.method = method
         if let secret { request.headers.add(name: "Claim-Secret", value: secret) }
         if let body { request.body = .bytes(ByteBuffer(string: body)) }
-        guard let response = try? await HTTPClient.patient.execute(request, timeout: .seconds(20)),
+        guard let response = try? await HTTPClient.longPolling.execute(request, timeout: .seconds(20)),
             let bytes = try? await response.body.collect(upTo: 100_000)
         else {
             try? await Task.sleep(for: .milliseconds(100))
             return nil
         }
-        let claim = try? JSONDecoder().decode(ClaimAnswer.self, from: Data(bytes.readableBytesView))
+        let claim = try? JSONDecoder().decode(ClaimResponse.self, from: Data(bytes.readableBytesView))
         // An instance that is shutting down rejects new claims immediately; do not retry in a tight loop.
         if method == .POST, claim == nil { try? await Task.sleep(for: .milliseconds(100)) }
         return Reply(status: response.status.code, claim: claim, sent: sent)

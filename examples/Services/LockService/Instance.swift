@@ -9,13 +9,13 @@ import ZooKeeper
 /// The configuration of one instance.
 struct Settings: Assignment {
     var servers: String
-    var sessionTimeout = Place.defaultSessionTimeout
+    var sessionTimeout = ExampleEnvironment.defaultSessionTimeout
     var host: String
     var port: Int
     /// The URL at which other instances reach this one, or `nil` to derive it from the host and port.
     var advertised: String?
     var users: [String: String] = [:]
-    var limits = ClaimDesk.Limits()
+    var limits = ClaimManager.Limits()
     var logLevel = Logger.Level.info
 
     /// The configuration of the instance's ZooKeeper client.
@@ -25,7 +25,7 @@ struct Settings: Assignment {
         // Clients are promised the whole lease and keep their own margin. With a margin here, a lease would be reported
         // as lost, and its lock released, before the promised time.
         configuration.stopMargin = .zero
-        configuration.logger = .ofErrors("lock-service")
+        configuration.logger = .errorsOnly("lock-service")
         return configuration
     }
 
@@ -33,7 +33,7 @@ struct Settings: Assignment {
     ///
     /// - Parameter onStart: Called with the port once the server is listening.
     func serve(signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
-        var logger = Logger.ofErrors("lock-service")
+        var logger = Logger.errorsOnly("lock-service")
         logger.logLevel = logLevel
         try await Server(settings: self, client: try ZooKeeperClient(clientConfiguration), logger: logger)
             .run(until: signals, onStart: onStart)
@@ -49,8 +49,8 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
 
     func run() async throws {
         signal(SIGINT, SIG_IGN)
-        endWithParent()
-        try await settings.serve(signals: [.sigterm]) { try? tellParent($0) }
+        exitWithParent()
+        try await settings.serve(signals: [.sigterm]) { try? sendToParent($0) }
     }
 }
 

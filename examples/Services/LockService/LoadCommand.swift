@@ -43,16 +43,16 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
             Report(isJSON: json), servers, clients, instances, seconds
         )
         let verdict = try await untilInterrupted {
-            try await Place.with(servers: servers) { environment in
+            try await ExampleEnvironment.with(servers: servers) { environment in
                 // Use fixed ports so that restarted instances keep their addresses.
                 try await Settings.run(instances, from: 18_090, at: environment, logLevel: .error) {
                     processes, addresses in
-                    let checker = Judge()
+                    let checker = HolderChecker()
                     let end = ContinuousClock.now + .seconds(seconds)
                     await withTaskGroup(of: Void.self) { group in
                         for number in 1...clients {
                             group.addTask {
-                                await Client(number: number, addresses: addresses, judge: checker).work(until: end)
+                                await Client(number: number, addresses: addresses, checker: checker).work(until: end)
                             }
                         }
                         // Even a short run gets one restart of each kind.
@@ -65,13 +65,14 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
                 }
             }
         }
-        report.tell(verdict)
-        if !verdict.isGood { throw ExitCode(1) }
+        report.emit(verdict)
+        if !verdict.passed { throw ExitCode(1) }
     }
 
     /// Restarts one instance after the other until `end`, alternating graceful shutdowns with kills.
     private func restartInstances(
-        _ processes: Crew, every interval: Duration, until end: ContinuousClock.Instant, _ checker: Judge,
+        _ processes: ProcessPool, every interval: Duration, until end: ContinuousClock.Instant,
+        _ checker: HolderChecker,
         _ report: Report
     ) async {
         for round in 0... {
@@ -79,10 +80,10 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
             let victim = round % processes.count
             // With an even number of instances, the order changes after each pass so that every instance gets both.
             if (round + (processes.count.isMultiple(of: 2) ? round / processes.count : 0)).isMultiple(of: 2) {
-                report.tell(Restarted(instance: victim + 1, grants: checker.verdict.grants))
+                report.emit(Restarted(instance: victim + 1, grants: checker.verdict.grants))
                 processes.terminateAndRestart(victim)
             } else {
-                report.tell(Killed(instance: victim + 1, grants: checker.verdict.grants))
+                report.emit(Killed(instance: victim + 1, grants: checker.verdict.grants))
                 processes.restart(victim)
             }
         }
@@ -104,7 +105,7 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
 }
 
 /// Tracks the holder of each lock from the responses that clients receive, and counts violations.
-final class Judge: Sendable {
+final class HolderChecker: Sendable {
     private struct Holder {
         var client: Int
         var token: Int64
@@ -147,7 +148,7 @@ struct Verdict: Report.Event {
     var doubleHolders = 0
     var tokensOutOfOrder = 0
 
-    var isGood: Bool { doubleHolders == 0 && tokensOutOfOrder == 0 && grants > 0 }
+    var passed: Bool { doubleHolders == 0 && tokensOutOfOrder == 0 && grants > 0 }
 
     var description: String {
         "\(grants) grants, \(lost) of them lost with an instance; \(doubleHolders) double holders, \(tokensOutOfOrder) tokens out of order"

@@ -58,9 +58,9 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
     func run() async throws {
         let (report, servers, instances, port) = (Report(isJSON: json), servers, instances, port)
         try await untilInterrupted {
-            try await Place.with(servers: servers) { environment in
+            try await ExampleEnvironment.with(servers: servers) { environment in
                 try await Settings.run(instances, from: port, at: environment) { _, addresses in
-                    report.tell(Opened(instances: addresses))
+                    report.emit(Opened(instances: addresses))
                     try await untilCancelled()
                 }
             }
@@ -71,15 +71,15 @@ struct OpenCommand: AsyncParsableCommand, Sendable {
 extension Settings {
     /// Starts each instance in a child process, and runs `body` once all of them are listening.
     static func run<R: Sendable>(
-        _ count: Int, from port: Int, at environment: Place, logLevel: Logger.Level = .info,
-        _ body: @escaping @Sendable (Crew, _ addresses: [String]) async throws -> R
+        _ count: Int, from port: Int, at environment: ExampleEnvironment, logLevel: Logger.Level = .info,
+        _ body: @escaping @Sendable (ProcessPool, _ addresses: [String]) async throws -> R
     ) async throws -> R {
         let settings = (0..<count).map { index in
             Settings(
                 servers: environment.servers, sessionTimeout: environment.sessionTimeout, host: "127.0.0.1",
                 port: port == 0 ? 0 : port + index, logLevel: logLevel)
         }
-        return try await Crew.with("instance", settings) { processes, ports in
+        return try await ProcessPool.with("instance", settings) { processes, ports in
             try await body(processes, try await processes.addresses(by: ports))
         }
     }

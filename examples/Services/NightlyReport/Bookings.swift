@@ -39,9 +39,9 @@ struct Bookings: Sendable {
         return "10000 bookings, \(sum / 100) euros"
     }
 
-    func count(onlyOver: Bool) async throws -> Int {
+    func count(onlyFinished: Bool) async throws -> Int {
         try await database.read {
-            try Int.fetchOne($0, sql: "SELECT count(*) FROM query WHERE isOver >= ?", arguments: [onlyOver ? 1 : 0])
+            try Int.fetchOne($0, sql: "SELECT count(*) FROM query WHERE isOver >= ?", arguments: [onlyFinished ? 1 : 0])
                 ?? 0
         }
     }

@@ -48,7 +48,7 @@ final class Cache: Sendable {
             }
             return try await group.reduce((0, .zero)) { ($0.0 + $1.0, max($0.1, $1.1)) }
         }
-        try tellParent(Message.served(answers: answers, slowest: slowest / .seconds(1)))
+        try sendToParent(Message.served(answers: answers, slowest: slowest / .seconds(1)))
     }
 
     private func value() async throws -> String {

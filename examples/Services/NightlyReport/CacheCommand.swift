@@ -7,7 +7,7 @@ struct CacheCommand: AsyncParsableCommand, Sendable {
         commandName: "cache",
         abstract: "Many readers request a value that expires every second; only one recomputes it.")
 
-    @OptionGroup var place: PlaceOptions
+    @OptionGroup var environment: EnvironmentOptions
 
     @Option(help: "The number of instances.")
     var instances = 4
@@ -40,26 +40,26 @@ struct CacheCommand: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, instances, usesLock) = (place, instances, !withoutLock)
+        let (options, instances, usesLock) = (environment, instances, !withoutLock)
         let job = InstanceAssignment.Job.cache(readers: readers, seconds: seconds, servesStale: stale)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
                 let database = try environment.openDatabase()
                 try await Bookings.prepare(database)
                 let assignments = (1...instances).map {
-                    InstanceAssignment(place: environment, number: $0, usesLock: usesLock, job: job)
+                    InstanceAssignment(environment: environment, number: $0, usesLock: usesLock, job: job)
                 }
-                var verdict = try await Crew.with("instance", assignments) { processes, messages in
+                var verdict = try await ProcessPool.with("instance", assignments) { processes, messages in
                     await served(messages, by: processes.count)
                 }
-                verdict.computed = try await Bookings(database: database).count(onlyOver: false)
+                verdict.computed = try await Bookings(database: database).count(onlyFinished: false)
                 return verdict
             }
         }
-        ExampleSupport.Report(isJSON: json).tell(verdict)
+        ExampleSupport.Report(isJSON: json).emit(verdict)
     }
 
-    private func served(_ messages: AsyncStream<Crew.Report<Message>>, by count: Int) async -> Verdict {
+    private func served(_ messages: AsyncStream<ProcessPool.Output<Message>>, by count: Int) async -> Verdict {
         var (verdict, done) = (Verdict(), 0)
         for await output in messages {
             guard case .served(let answers, let slowest) = output.message else { continue }

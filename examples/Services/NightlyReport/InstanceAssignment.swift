@@ -9,7 +9,7 @@ struct InstanceAssignment: Assignment {
         case cache(readers: Int, seconds: Double, servesStale: Bool)
     }
 
-    var place: Place
+    var environment: ExampleEnvironment
     /// The instance number, starting at 1.
     var number: Int
     var usesLock: Bool

@@ -10,11 +10,11 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     var assignment: InstanceAssignment
 
     func run() async throws {
-        endWithParent()
+        exitWithParent()
         let assignment = assignment
         try await untilInterrupted {
-            let database = try assignment.place.openDatabase()
-            try await ZooKeeperClient.with(assignment.place.configuration("nightly-report")) { client in
+            let database = try assignment.environment.openDatabase()
+            try await ZooKeeperClient.with(assignment.environment.configuration("nightly-report")) { client in
                 switch assignment.job {
                 case .report(let due):
                     try await Report(client: client, database: database, assignment: assignment).run(at: due)

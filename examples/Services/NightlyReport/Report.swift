@@ -13,15 +13,15 @@ struct Report {
     /// Waits until the scheduled time, and then obtains the report.
     func run(at due: Double) async throws {
         try await Task.sleep(for: .seconds(max(0, due - Date().timeIntervalSince1970)))
-        guard assignment.usesLock else { return try tellParent(Message.has(try await compute())) }
+        guard assignment.usesLock else { return try sendToParent(Message.has(try await compute())) }
         // Each night has its own path, so an instance that runs late finds the stored result.
         let night = try client.runOnce("/nightly-report/\(Int(due))")
         let bytes = try await night.value(timeout: .seconds(60)) { _ in Array(try await compute().utf8) }
-        try tellParent(Message.has(String(decoding: bytes, as: UTF8.self)))
+        try sendToParent(Message.has(String(decoding: bytes, as: UTF8.self)))
     }
 
     private func compute() async throws -> String {
-        try tellParent(Message.begins)
+        try sendToParent(Message.begins)
         return try await Bookings(database: database).report(by: assignment.number, taking: .seconds(2))
     }
 }

@@ -10,7 +10,7 @@ struct ReportCommand: AsyncParsableCommand, Sendable {
         discussion: "Exit status: 0 if the report was completed exactly once; otherwise 1."
     )
 
-    @OptionGroup var place: PlaceOptions
+    @OptionGroup var environment: EnvironmentOptions
 
     @Option(help: "The number of instances.")
     var instances = 4
@@ -29,7 +29,7 @@ struct ReportCommand: AsyncParsableCommand, Sendable {
 
     func run() async throws {
         let (options, instances, usesLock, report) = (
-            place, instances, !withoutLock, ExampleSupport.Report(isJSON: json)
+            environment, instances, !withoutLock, ExampleSupport.Report(isJSON: json)
         )
         let computed = try await untilInterrupted {
             try await options.with { environment in
@@ -38,35 +38,35 @@ struct ReportCommand: AsyncParsableCommand, Sendable {
                 // Allow two seconds for all instances to start.
                 let due = Date().timeIntervalSince1970 + 2
                 let assignments = (1...instances).map {
-                    InstanceAssignment(place: environment, number: $0, usesLock: usesLock, job: .report(due: due))
+                    InstanceAssignment(environment: environment, number: $0, usesLock: usesLock, job: .report(due: due))
                 }
-                try await Crew.with("instance", assignments) { processes, messages in
+                try await ProcessPool.with("instance", assignments) { processes, messages in
                     await follow(messages, processes, report)
                 }
-                return try await Bookings(database: database).count(onlyOver: true)
+                return try await Bookings(database: database).count(onlyFinished: true)
             }
         }
-        report.tell(Verdict(computed: computed))
+        report.emit(Verdict(computed: computed))
         if computed != 1 { throw ExitCode(1) }
     }
 
     /// Kills the first instance that starts computing, and returns when all surviving instances have the report.
     private func follow(
-        _ messages: AsyncStream<Crew.Report<Message>>, _ processes: Crew, _ report: ExampleSupport.Report
+        _ messages: AsyncStream<ProcessPool.Output<Message>>, _ processes: ProcessPool, _ report: ExampleSupport.Report
     ) async {
         var (killed, done) = (Int?.none, Set<Int>())
         for await output in messages where output.number != killed {
             let index = output.number
             switch output.message {
             case .begins:
-                report.tell(Step(instance: index + 1, what: "computes the report"))
+                report.emit(Step(instance: index + 1, what: "computes the report"))
                 guard killed == nil else { break }
                 killed = index
                 try? await Task.sleep(for: .seconds(1))
                 processes.kill(index)
-                report.tell(Step(instance: index + 1, what: "was killed in the middle of it"))
+                report.emit(Step(instance: index + 1, what: "was killed in the middle of it"))
             case .has(let text):
-                report.tell(Step(instance: index + 1, what: "has the report: \(text)"))
+                report.emit(Step(instance: index + 1, what: "has the report: \(text)"))
                 done.insert(index)
             case .served: break
             }

@@ -14,21 +14,21 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
     private static let concurrency = 16
 
     func run() async throws {
-        endWithParent()
+        exitWithParent()
         let assignment = assignment
         try await untilInterrupted {
-            let services = try Services(assignment.place)
-            try await ZooKeeperClient.with(assignment.place.configuration("payment")) { client in
-                let processor = Desk(client: client, services: services, usesLocks: assignment.usesLocks)
+            let services = try Services(assignment.environment)
+            try await ZooKeeperClient.with(assignment.environment.configuration("payment")) { client in
+                let processor = OrderProcessor(client: client, services: services, usesLocks: assignment.usesLocks)
                 let slowest = try await handle(Order.all(payments: assignment.payments).shuffled(), at: processor)
-                try tellParent(Message.over(slowestTransfer: slowest / .seconds(1)))
+                try sendToParent(Message.finished(slowestTransfer: slowest / .seconds(1)))
             }
             try await untilCancelled()
         }
     }
 
     /// Returns how long the slowest transfer took.
-    private func handle(_ orders: [Order], at processor: Desk) async throws -> Duration {
+    private func handle(_ orders: [Order], at processor: OrderProcessor) async throws -> Duration {
         let queue = OrderQueue(orders)
         return try await withThrowingTaskGroup(of: Duration.self) { group in
             for _ in 0..<Self.concurrency {
@@ -39,7 +39,7 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
                         try await processor.handle(order)
                         if case .transfer = order { slowest = max(slowest, .now - start) }
                         let handled = queue.handled()
-                        if handled % 10 == 0 { try tellParent(Message.handled(handled)) }
+                        if handled % 10 == 0 { try sendToParent(Message.handled(handled)) }
                     }
                     return slowest
                 }

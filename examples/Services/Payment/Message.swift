@@ -2,7 +2,7 @@ import ExampleSupport
 
 /// The configuration of one instance.
 struct InstanceAssignment: Assignment {
-    var place: Place
+    var environment: ExampleEnvironment
     /// The instance number, starting at 1.
     var number: Int
     var payments: Int
@@ -13,7 +13,7 @@ struct InstanceAssignment: Assignment {
 enum Message: Codable, Sendable {
     case handled(Int)
     /// The instance has handled all messages.
-    case over(slowestTransfer: Double)
+    case finished(slowestTransfer: Double)
 }
 
 /// A request to move money. Every delivery of the same order has the same key.

@@ -14,7 +14,7 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
         subcommands: [InstanceCommand.self]
     )
 
-    @OptionGroup var place: PlaceOptions
+    @OptionGroup var environment: EnvironmentOptions
 
     @Option(help: "The number of payments. There are as many transfers.")
     var payments = 200
@@ -38,30 +38,32 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, payments, instances, usesLocks) = (place, payments, instances, !withoutLocks)
+        let (options, payments, instances, usesLocks) = (environment, payments, instances, !withoutLocks)
         let report = Report(isJSON: json)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
                 let services = try Services(environment)
                 try await services.prepare()
                 let assignments = (1...instances).map {
-                    InstanceAssignment(place: environment, number: $0, payments: payments, usesLocks: usesLocks)
+                    InstanceAssignment(environment: environment, number: $0, payments: payments, usesLocks: usesLocks)
                 }
                 let start = ContinuousClock.now
-                let slowest = try await Crew.with("instance", assignments) { processes, messages in
+                let slowest = try await ProcessPool.with("instance", assignments) { processes, messages in
                     await follow(messages, processes, report)
                 }
                 return try await services.verdict(
                     payments: payments, slowestTransfer: slowest, seconds: (ContinuousClock.now - start) / .seconds(1))
             }
         }
-        report.tell(verdict)
-        if !verdict.isGood { throw ExitCode(1) }
+        report.emit(verdict)
+        if !verdict.passed { throw ExitCode(1) }
     }
 
     /// Kills the second instance partway through its messages, waits for the others to finish, and returns the duration
     /// of their slowest transfer in seconds.
-    private func follow(_ messages: AsyncStream<Crew.Report<Message>>, _ processes: Crew, _ report: Report) async
+    private func follow(
+        _ messages: AsyncStream<ProcessPool.Output<Message>>, _ processes: ProcessPool, _ report: Report
+    ) async
         -> Double
     {
         var (finished, slowest, isKilled) = (0, 0.0, false)
@@ -73,11 +75,11 @@ struct PaymentExample: AsyncParsableCommand, Sendable {
                 guard index == 1, count >= payments / 2, !isKilled else { break }
                 isKilled = true
                 processes.kill(1)
-                report.tell(Killed(instance: 2, handled: count))
-            case .over(let slowestTransfer) where index != 1:
+                report.emit(Killed(instance: 2, handled: count))
+            case .finished(let slowestTransfer) where index != 1:
                 finished += 1
                 slowest = max(slowest, slowestTransfer)
-            case .over: break
+            case .finished: break
             }
             if finished == processes.count - 1 { break }
         }

@@ -4,18 +4,18 @@ import ExampleSupport
 /// Three services with separate databases, so no transaction can span two of them.
 struct Services: Sendable {
     let orders: Orders
-    let stock: Book
-    let accounts: Book
+    let stock: Ledger
+    let accounts: Ledger
 
-    init(_ environment: Place) throws {
+    init(_ environment: ExampleEnvironment) throws {
         func open(_ name: String) throws -> DatabasePool {
             var environment = environment
             environment.database += "-" + name
             return try environment.openDatabase()
         }
         orders = Orders(database: try open("orders"))
-        stock = Book(database: try open("stock"))
-        accounts = Book(database: try open("accounts"))
+        stock = Ledger(database: try open("stock"))
+        accounts = Ledger(database: try open("accounts"))
     }
 
     func prepare() async throws {
@@ -52,12 +52,12 @@ struct Verdict: Report.Event {
     var slowestTransfer: Double
     var seconds: Double
 
-    var isGood: Bool { undecided == 0 && missingPieces == 0 && missingCents == 0 && belowZero == 0 }
+    var passed: Bool { undecided == 0 && missingPieces == 0 && missingCents == 0 && belowZero == 0 }
 
     var description: String {
         """
         \(paid) paid and \(declined) declined in \(seconds) s; the slowest transfer took \(slowestTransfer) s
-        \(isGood ? "the books agree" : "the books do not agree"): \(missingCents) cents and \(missingPieces) items are missing, \
+        \(passed ? "the books agree" : "the books do not agree"): \(missingCents) cents and \(missingPieces) items are missing, \
         \(belowZero) amounts are below zero, \(undecided) payments are undecided
         """
     }

@@ -14,7 +14,7 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
         subcommands: [WorkerCommand.self]
     )
 
-    @OptionGroup var place: PlaceOptions
+    @OptionGroup var environment: EnvironmentOptions
 
     @Option(help: "The number of rows to process.")
     var rows = 2000
@@ -38,28 +38,29 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
     }
 
     func run() async throws {
-        let (options, rows, workers, usesClaims) = (place, rows, workers, !withoutClaims)
+        let (options, rows, workers, usesClaims) = (environment, rows, workers, !withoutClaims)
         let report = Report(isJSON: json)
         let verdict = try await untilInterrupted {
             try await options.with { environment in
                 let table = Table(database: try environment.openDatabase())
                 try await table.prepare(rows: rows)
                 let assignments = (1...workers).map {
-                    WorkerAssignment(place: environment, number: $0, usesClaims: usesClaims)
+                    WorkerAssignment(environment: environment, number: $0, usesClaims: usesClaims)
                 }
-                return try await Crew.with(WorkerCommand.name, assignments) {
-                    (processes, _: AsyncStream<Crew.Report<Int>>) in
+                return try await ProcessPool.with(WorkerCommand.name, assignments) {
+                    (processes, _: AsyncStream<ProcessPool.Output<Int>>) in
                     try await watch(table, processes, environment, report)
                 }
             }
         }
-        report.tell(verdict)
-        if !verdict.isGood { throw ExitCode(1) }
+        report.emit(verdict)
+        if !verdict.passed { throw ExitCode(1) }
     }
 
     /// Monitors progress until every row is done. Along the way, it kills the second worker and temporarily suspends
     /// the third.
-    private func watch(_ table: Table, _ processes: Crew, _ environment: Place, _ report: Report) async throws
+    private func watch(_ table: Table, _ processes: ProcessPool, _ environment: ExampleEnvironment, _ report: Report)
+        async throws
         -> Verdict
     {
         let start = ContinuousClock.now
@@ -71,18 +72,18 @@ struct RowWorkers: AsyncParsableCommand, Sendable {
             if !isKilled, done >= rows / 4 {
                 isKilled = true
                 processes.kill(1)
-                report.tell(FaultEvent(worker: 2, what: "killed", done: done))
+                report.emit(FaultEvent(worker: 2, what: "killed", done: done))
             }
             if !isStopped, done >= rows / 2 {
                 isStopped = true
-                processes.stop(2)
-                report.tell(FaultEvent(worker: 3, what: "stopped", done: done))
+                processes.suspend(2)
+                report.emit(FaultEvent(worker: 3, what: "stopped", done: done))
                 resumesAt = .now + environment.sessionTimeout * 2
             }
             if let deadline = resumesAt, deadline <= .now {
                 resumesAt = nil
-                processes.wake(2)
-                report.tell(FaultEvent(worker: 3, what: "woken", done: done))
+                processes.resume(2)
+                report.emit(FaultEvent(worker: 3, what: "woken", done: done))
             }
             if done == rows, resumesAt == nil { break }
             try await Task.sleep(for: .milliseconds(50))

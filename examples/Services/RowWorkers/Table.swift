@@ -35,7 +35,7 @@ struct Table: Sendable {
     ///
     /// - Parameter rows: The token of each row. Without tokens, the last writer wins.
     /// - Returns: The rows that the worker may process.
-    func tag(_ rows: [Int: FencingToken?], worker: Int) async throws -> [Int] {
+    func assign(_ rows: [Int: FencingToken?], worker: Int) async throws -> [Int] {
         try await database.write { database in
             try rows.keys.sorted().filter { row in
                 let token = rows[row]??.rawValue
@@ -95,7 +95,7 @@ struct Verdict: Report.Event {
     var refused: Int
     var seconds: Double
 
-    var isGood: Bool { doneTwice == 0 && byWorker.map(\.rows).reduce(0, +) == rows }
+    var passed: Bool { doneTwice == 0 && byWorker.map(\.rows).reduce(0, +) == rows }
 
     var description: String {
         byWorker.map { "worker \($0.worker) processed \($0.rows) rows\n" }.joined()

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 
 /// The configuration of one worker.
 struct WorkerAssignment: Assignment {
-    var place: Place
+    var environment: ExampleEnvironment
     /// The worker number, starting at 1.
     var number: Int
     var usesClaims: Bool
@@ -20,11 +20,11 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
     var assignment: WorkerAssignment
 
     func run() async throws {
-        endWithParent()
+        exitWithParent()
         let assignment = assignment
         try await untilInterrupted {
-            let table = Table(database: try assignment.place.openDatabase())
-            try await ZooKeeperClient.with(assignment.place.configuration("row-workers")) { client in
+            let table = Table(database: try assignment.environment.openDatabase())
+            try await ZooKeeperClient.with(assignment.environment.configuration("row-workers")) { client in
                 var worker = Worker(assignment: assignment, table: table, claims: try claims(client))
                 try await worker.work()
             }
@@ -81,7 +81,7 @@ private struct Worker {
     }
 
     private func run(_ tokens: [Int: FencingToken?], onDone: (Int) async -> Void) async throws -> Int {
-        let rows = try await table.tag(tokens, worker: assignment.number)
+        let rows = try await table.assign(tokens, worker: assignment.number)
         for row in rows {
             try await Task.sleep(for: pace)
             try await table.finish(row, worker: assignment.number, token: tokens[row] ?? nil)

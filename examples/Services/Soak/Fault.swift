@@ -43,7 +43,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     }
 
     /// Whether the fault has a duration, as opposed to being a single event.
-    var lasts: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) && group != .shutdowns }
+    var hasDuration: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) && group != .shutdowns }
 
     var text: String {
         switch self {

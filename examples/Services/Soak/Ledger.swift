@@ -11,7 +11,7 @@ struct Ledger: Sendable {
     /// Whether the database accepts every write, regardless of its token.
     private let ignoresTokens: Bool
 
-    init(_ environment: Place, _ disabledRule: Omission?) throws {
+    init(_ environment: ExampleEnvironment, _ disabledRule: DisabledRule?) throws {
         database = try environment.openDatabase()
         ignoresTokens = disabledRule == .tokens
     }
@@ -114,7 +114,7 @@ extension Ledger {
     }
 
     /// Returns a message for each key that has more than one result.
-    func contradictions() throws -> [String] {
+    func conflictingResults() throws -> [String] {
         try database.read {
             try Row.fetchAll($0, sql: "SELECT key, count(*) FROM result GROUP BY key HAVING count(*) > 1")
                 .map { "workers received \($0[1] as Int) different results for \($0[0] as String)" }

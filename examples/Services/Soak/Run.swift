@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 struct Run: Sendable {
     let soak: Soak
     let directory: String
-    let place: Place
+    let environment: ExampleEnvironment
     let ensemble: PartitionableEnsemble
     let proxies: [FaultProxy]
 
@@ -16,18 +16,19 @@ struct Run: Sendable {
     private static let drainTimeout = Duration.seconds(60)
 
     func verdict() async throws -> Verdict {
-        let ledger = try Ledger(place, soak.leaveOut)
+        let ledger = try Ledger(environment, soak.leaveOut)
         try ledger.prepare()
         let start = ContinuousClock.now
         let end = start + .seconds(soak.minutes * 60)
         let assignments = (1...soak.workers).map {
             WorkerAssignment(
-                place: place, number: $0, seed: soak.seed, start: start, end: end, omission: soak.leaveOut,
+                environment: environment, number: $0, seed: soak.seed, start: start, end: end,
+                disabledRule: soak.leaveOut,
                 directory: directory)
         }
         let record = Record()
-        try await Crew.with(WorkerCommand.name, assignments) {
-            (processes, finished: AsyncStream<Crew.Report<Int>>) in
+        try await ProcessPool.with(WorkerCommand.name, assignments) {
+            (processes, finished: AsyncStream<ProcessPool.Output<Int>>) in
             let reading = Task {
                 while !Task.isCancelled {
                     record.readClocks()
@@ -35,8 +36,9 @@ struct Run: Sendable {
                 }
             }
             defer { reading.cancel() }
-            let injector = Mayhem(
-                ensemble: ensemble, proxies: proxies, crew: processes, kinds: Set(soak.faults), length: soak.length,
+            let injector = FaultInjector(
+                ensemble: ensemble, proxies: proxies, processes: processes, kinds: Set(soak.faults),
+                length: soak.length,
                 seed: soak.seed, start: start, end: end, report: Report(isJSON: soak.json), record: record)
             try await injector.run()
             try await waitForWorkers(
@@ -47,7 +49,7 @@ struct Run: Sendable {
 
     /// Waits until all workers have finished or the deadline has passed.
     private func waitForWorkers(
-        _ count: Int, finished: AsyncStream<Crew.Report<Int>>, in record: Record,
+        _ count: Int, finished: AsyncStream<ProcessPool.Output<Int>>, in record: Record,
         until deadline: ContinuousClock.Instant
     ) async throws {
         try await withThrowingTaskGroup { group in
@@ -63,7 +65,7 @@ struct Run: Sendable {
     ) async throws -> Verdict {
         var verdict = Verdict(seed: soak.seed, minutes: soak.minutes, servers: await version())
         verdict.faults = record.faults
-        var checker = Judge(start: start)
+        var checker = RunChecker(start: start)
         try checker.read(directory, kills: record.kills)
         verdict.gracefulShutdowns = checker.shutdowns[.graceful, default: 0]
         verdict.cancelledShutdowns = checker.shutdowns[.cancelled, default: 0]
@@ -73,7 +75,7 @@ struct Run: Sendable {
         let writes = try ledger.writes()
         checker.add(writes)
         verdict.refusedWrites = writes.count { !$0.isAccepted }
-        verdict.violations = try ledger.lostUpdates() + ledger.contradictions()
+        verdict.violations = try ledger.lostUpdates() + ledger.conflictingResults()
         for worker in 1...soak.workers where !record.finished.contains(worker) {
             verdict.violations.append(
                 "worker \(worker) was still holding or waiting for a lock \(Self.drainTimeout) after the last fault ended"
@@ -89,7 +91,7 @@ struct Run: Sendable {
             for violation in history.violations where !checker.isExcused(violation, on: path) {
                 let isLibraryFault = lost[path].map { checker.isBefore($0, violation, on: path) } ?? true
                 var text = "\(path): \(violation)"
-                if let delay = checker.delayBesidePauses(violation, on: path) {
+                if let delay = checker.delayExcludingPauses(violation, on: path) {
                     text += "; its process was paused for all but \(delay.seconds) s of that"
                 }
                 if let kind = checker.shutdown(during: violation) { text += ", during a \(kind.rawValue) shutdown" }
@@ -102,12 +104,12 @@ struct Run: Sendable {
 
     /// Returns the znodes that remain in the queues after all workers have exited, keyed by lock path.
     private func nodesLeft(at paths: [String]) async throws -> [String: [String]] {
-        var configuration = place.configuration("soak")
+        var configuration = environment.configuration("soak")
         configuration.servers = ensemble.ensemble.connectString
         return try await ZooKeeperClient.with(configuration) { client in
             var left: [String: [String]] = [:]
             // Allow time for the sessions of the most recently killed workers to expire.
-            let deadline = ContinuousClock.now + place.sessionTimeout * 2
+            let deadline = ContinuousClock.now + environment.sessionTimeout * 2
             for path in paths {
                 repeat {
                     left[path] = try await client.childrenIfExists(NodePath(path)).flatMap { $0.isEmpty ? nil : $0 }

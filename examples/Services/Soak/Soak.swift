@@ -38,7 +38,7 @@ struct Soak: AsyncParsableCommand, Sendable {
 
     @Option(
         help: "A safety rule to disable, to verify that violations are detected: tokens, order, writers or shutdown.")
-    var leaveOut: Omission?
+    var leaveOut: DisabledRule?
 
     @Option(help: "A new directory for the journals and database. (default: temporary, kept after a violation)")
     var keep: String?
@@ -66,7 +66,7 @@ struct Soak: AsyncParsableCommand, Sendable {
 
     func run() async throws {
         let verdict = try await untilInterrupted { try await checkedRun() }
-        Report(isJSON: json).tell(verdict)
+        Report(isJSON: json).emit(verdict)
         if !verdict.violations.isEmpty { throw ExitCode(1) }
     }
 
@@ -85,11 +85,12 @@ struct Soak: AsyncParsableCommand, Sendable {
         try await PartitionableEnsemble.with(seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")
-                return try await Place.with(servers: servers, database: "\(directory)/soak.sqlite") { environment in
+                return try await ExampleEnvironment.with(servers: servers, database: "\(directory)/soak.sqlite") {
+                    environment in
                     var environment = environment
                     environment.sessionTimeout = .seconds(4)
                     return try await Run(
-                        soak: self, directory: directory, place: environment, ensemble: ensemble, proxies: proxies
+                        soak: self, directory: directory, environment: environment, ensemble: ensemble, proxies: proxies
                     )
                     .verdict()
                 }

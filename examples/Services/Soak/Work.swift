@@ -13,7 +13,7 @@ struct Work: Service {
     let client: ZooKeeperClient
     let ledger: Ledger
     let journal: Journal
-    let pauses: Pauses
+    let pauses: PauseDetector
     let shutdown: Shutdown
     let assignment: WorkerAssignment
 
@@ -48,7 +48,7 @@ struct Work: Service {
         ]
     }
 
-    private var options: DistributedLock.Options { assignment.omission?.options ?? .init() }
+    private var options: DistributedLock.Options { assignment.disabledRule?.options ?? .init() }
 
     // MARK: Recipes
 
@@ -224,7 +224,7 @@ struct Work: Service {
             _ = await renewals.result
         } onCancel: {
             record(.cancelled(contender))
-            pauses.explainStop(of: contender.name)
+            pauses.recordSchedulingDelay(of: contender.name)
         }
         record(.bodyEnded(contender))
     }

@@ -6,14 +6,14 @@ import ZooKeeper
 
 /// The configuration of one worker.
 struct WorkerAssignment: Assignment {
-    var place: Place
+    var environment: ExampleEnvironment
     /// The worker number, starting at 1.
     var number: Int
     var seed: UInt64
     var start: ContinuousClock.Instant
     /// When the worker stops requesting locks.
     var end: ContinuousClock.Instant
-    var omission: Omission?
+    var disabledRule: DisabledRule?
     /// The directory for journals.
     var directory: String
     /// How long each lock is held; `nil` for a random time.
@@ -32,9 +32,9 @@ struct Worker: Sendable {
         let journal = try Journal(
             file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)
         work = Work(
-            client: client, ledger: try Ledger(assignment.place, assignment.omission), journal: journal,
-            pauses: Pauses(journal: journal),
-            shutdown: Shutdown(journal: journal, sessionTimeout: assignment.place.sessionTimeout),
+            client: client, ledger: try Ledger(assignment.environment, assignment.disabledRule), journal: journal,
+            pauses: PauseDetector(journal: journal),
+            shutdown: Shutdown(journal: journal, sessionTimeout: assignment.environment.sessionTimeout),
             assignment: assignment)
     }
 
@@ -45,12 +45,12 @@ struct Worker: Sendable {
             .init(service: work, successTerminationBehavior: .gracefullyShutdownGroup),
             .init(service: work.client, successTerminationBehavior: .ignore),
         ]
-        let group = ServiceGroup(configuration: .init(services: services, logger: .ofErrors("soak")))
+        let group = ServiceGroup(configuration: .init(services: services, logger: .errorsOnly("soak")))
         let running = Task { try await group.run() }
         let listening = Task {
             for await kind in requests {
                 work.shutdown.begin(kind)
-                if work.assignment.omission == .shutdown { await work.client.close() }
+                if work.assignment.disabledRule == .shutdown { await work.client.close() }
                 switch kind {
                 case .graceful: await group.triggerGracefulShutdown()
                 case .cancelled: running.cancel()

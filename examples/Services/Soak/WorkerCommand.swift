@@ -14,7 +14,7 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
     var assignment: WorkerAssignment
 
     func run() async throws {
-        endWithParent()
+        exitWithParent()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
         let firstSignal = Task {
@@ -26,12 +26,12 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
         let worker = try Worker(assignment, client: try ZooKeeperClient(configuration))
         guard try await worker.run(until: requests) == .finished else { return }
         // The locks are free, and the session has ended.
-        try tellParent(assignment.number)
+        try sendToParent(assignment.number)
         await firstSignal.value
     }
 
     private var configuration: ZooKeeperClient.Configuration {
-        var configuration = assignment.place.configuration("soak")
+        var configuration = assignment.environment.configuration("soak")
         // Lost connections and lost leases are expected here, so do not log them.
         configuration.logger.logLevel = .critical
         return configuration

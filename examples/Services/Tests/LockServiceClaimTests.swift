@@ -138,7 +138,7 @@ import ZooKeeperTestKit
     }
 
     @Test func defaultSessionTimeoutsAreFourTicksOfAStockServer() async throws {
-        let environment = try await Place.with(servers: "localhost:2181") { $0 }
+        let environment = try await ExampleEnvironment.with(servers: "localhost:2181") { $0 }
         #expect(environment.sessionTimeout >= .seconds(3) * 4)
         #expect(Settings(servers: environment.servers, host: "", port: 0).sessionTimeout >= .seconds(3) * 4)
     }

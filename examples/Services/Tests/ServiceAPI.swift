@@ -14,7 +14,7 @@ struct ServiceAPI: Sendable {
         var status: UInt
         var text: String
 
-        var claim: ClaimAnswer? { try? JSONDecoder().decode(ClaimAnswer.self, from: Data(text.utf8)) }
+        var claim: ClaimResponse? { try? JSONDecoder().decode(ClaimResponse.self, from: Data(text.utf8)) }
     }
 
     /// A claim, with what its client needs to reach it.
@@ -29,7 +29,7 @@ struct ServiceAPI: Sendable {
         request.method = method
         if let secret { request.headers.add(name: "Claim-Secret", value: secret) }
         if let body { request.body = .bytes(ByteBuffer(string: body)) }
-        let response = try await HTTPClient.patient.execute(request, timeout: .seconds(90))
+        let response = try await HTTPClient.longPolling.execute(request, timeout: .seconds(90))
         return Reply(status: response.status.code, text: String(buffer: try await response.body.collect(upTo: 100_000)))
     }
 
@@ -46,8 +46,8 @@ struct ServiceAPI: Sendable {
 
     /// Waits until the claim holds its lock.
     @discardableResult
-    func untilHeld(_ ticket: Ticket) async throws -> ClaimAnswer {
-        var claim: ClaimAnswer?
+    func untilHeld(_ ticket: Ticket) async throws -> ClaimResponse {
+        var claim: ClaimResponse?
         try await eventually("the claim holds \(ticket.lock)") {
             let reply = try await send(.GET, ticket, wait: 30)
             try #require(reply.status == 200, "\(reply)")
@@ -57,8 +57,8 @@ struct ServiceAPI: Sendable {
         return try #require(claim)
     }
 
-    func queue(of lock: String) async throws -> LockAnswer {
-        try JSONDecoder().decode(LockAnswer.self, from: Data(try await send(.GET, "/v1/locks/\(lock)").text.utf8))
+    func queue(of lock: String) async throws -> LockResponse {
+        try JSONDecoder().decode(LockResponse.self, from: Data(try await send(.GET, "/v1/locks/\(lock)").text.utf8))
     }
 
     func until(metric line: String) async throws {

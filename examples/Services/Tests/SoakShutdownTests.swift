@@ -12,7 +12,7 @@ import ZooKeeperTestKit
 @Suite(.timeLimit(.minutes(2))) struct SoakShutdownTests {
     @Test(arguments: Shutdown.Kind.allCases, [false, true])
     func checkerReportsAnOverlapOnlyIfTheClientClosesEarly(kind: Shutdown.Kind, closesEarly: Bool) async throws {
-        try await Place.with(servers: MemoryEnsemble.configuration.servers) { environment in
+        try await ExampleEnvironment.with(servers: MemoryEnsemble.configuration.servers) { environment in
             var environment = environment
             environment.sessionTimeout = .seconds(60)
             let ensemble = MemoryEnsemble(tickTime: .seconds(3))
@@ -24,8 +24,8 @@ import ZooKeeperTestKit
 
             func startWorker(_ number: Int, windDown: Duration) async throws -> (Shutdown.Kind) async throws -> Void {
                 let assignment = WorkerAssignment(
-                    place: environment, number: number, seed: 1, start: start, end: start + .seconds(100),
-                    omission: closesEarly ? .shutdown : nil, directory: directory, holdLength: .seconds(2),
+                    environment: environment, number: number, seed: 1, start: start, end: start + .seconds(100),
+                    disabledRule: closesEarly ? .shutdown : nil, directory: directory, holdLength: .seconds(2),
                     windDown: windDown)
                 let worker = try Worker(assignment, client: try await ensemble.connect(configuration))
                 let (requests, continuation) = AsyncStream.makeStream(of: Shutdown.Kind.self)
@@ -51,7 +51,7 @@ import ZooKeeperTestKit
             try await until(worker: 2, writes: "\(Paths.turns) granted")
             try await stopSecond(.cancelled)
 
-            var checker = Judge(start: start)
+            var checker = RunChecker(start: start)
             try checker.read(directory, kills: [:])
             let overlaps = checker.paths.flatMap { checker.verdict(on: $0)?.violations ?? [] }.filter {
                 $0.rule == .overlap

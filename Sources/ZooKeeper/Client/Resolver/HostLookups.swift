@@ -7,7 +7,7 @@ import Logging
 /// for each name.
 final class HostLookups: Sendable {
     typealias Server = ConnectString.Server
-    typealias Handler = @Sendable (HostResolver.Answer) -> Void
+    typealias Handler = @Sendable (HostResolver.LookupResult) -> Void
 
     private struct Entry {
         /// The lookup that is in flight.
@@ -19,10 +19,10 @@ final class HostLookups: Sendable {
     }
 
     private let entries = Locked<[Server: Entry]>([:])
-    private let resolve: @Sendable (Server) -> HostResolver.Answer
+    private let resolve: @Sendable (Server) -> HostResolver.LookupResult
     private let logger: Logger
 
-    init(logger: Logger, resolve: @escaping @Sendable (Server) -> HostResolver.Answer) {
+    init(logger: Logger, resolve: @escaping @Sendable (Server) -> HostResolver.LookupResult) {
         (self.logger, self.resolve) = (logger, resolve)
     }
 
@@ -42,7 +42,7 @@ final class HostLookups: Sendable {
         let result = resolve(server)
         let previous = entries.withLock { entries in
             let previous = entries[server] ?? Entry()
-            let addresses = result.mayPass ? previous.addresses : result.addresses
+            let addresses = result.isTransient ? previous.addresses : result.addresses
             entries[server] = Entry(failure: result.failure, addresses: addresses)
             return previous
         }

@@ -7,13 +7,13 @@ import Darwin
 /// Resolves host names to numeric addresses, so that the C client never has to call the system's resolver.
 enum HostResolver {
     /// The result for one server.
-    struct Answer: Sendable {
+    struct LookupResult: Sendable {
         /// The numeric addresses in the C client's format, such as `127.0.0.1:2181` or `::1:2181`.
         var addresses: [String] = []
         /// The resolver's error message if the lookup failed.
         var failure: String?
         /// Whether the name server was unreachable, in which case a later lookup may succeed.
-        var mayPass = false
+        var isTransient = false
     }
 
     /// Returns whether `host` is a numeric address, which needs no DNS lookup.
@@ -23,7 +23,7 @@ enum HostResolver {
     }
 
     /// Returns the addresses of a server. Blocks until the system's resolver has responded, and cannot be interrupted.
-    static func resolve(_ server: ConnectString.Server) -> Answer {
+    static func resolve(_ server: ConnectString.Server) -> LookupResult {
         var hints = addrinfo()
         hints.ai_family = AF_UNSPEC
         // Select TCP by protocol, because Glibc and Darwin give `SOCK_STREAM` different types.
@@ -32,10 +32,10 @@ enum HostResolver {
         let status = getaddrinfo(server.host, nil, &hints, &list)
         guard status == 0 else {
             let reason = status == EAI_SYSTEM ? String(cString: strerror(errno)) : String(cString: gai_strerror(status))
-            return Answer(failure: reason, mayPass: status == EAI_AGAIN)
+            return LookupResult(failure: reason, isTransient: status == EAI_AGAIN)
         }
         defer { freeaddrinfo(list) }
-        var result = Answer()
+        var result = LookupResult()
         var entry = list
         while let current = entry {
             if let address = numeric(current.pointee) {

@@ -3,7 +3,7 @@ import Locking
 /// One attempt to resolve a list of servers. It is usable as soon as any server has an address.
 final class Resolution: Sendable {
     private struct State {
-        var results: [ConnectString.Server: HostResolver.Answer] = [:]
+        var results: [ConnectString.Server: HostResolver.LookupResult] = [:]
         var onLateResult: (@Sendable (Resolution) -> Void)?
     }
 
@@ -18,7 +18,9 @@ final class Resolution: Sendable {
         (self.servers, self.lookups) = (servers.shuffled(), lookups)
     }
 
-    private var results: [HostResolver.Answer] { state.withLock { state in servers.compactMap { state.results[$0] } } }
+    private var results: [HostResolver.LookupResult] {
+        state.withLock { state in servers.compactMap { state.results[$0] } }
+    }
 
     /// The addresses found so far, in the order in which to try them. Addresses of the same server are spaced as far
     /// apart as possible.
@@ -37,7 +39,7 @@ final class Resolution: Sendable {
     var isComplete: Bool { results.count { !$0.addresses.isEmpty } == servers.count }
 
     /// Whether an unresolved name may still resolve without any change to the DNS records.
-    var mayPass: Bool { isPending || results.contains(where: \.mayPass) }
+    var isFailureTransient: Bool { isPending || results.contains(where: \.isTransient) }
 
     private var isPending: Bool { results.count < servers.count }
 

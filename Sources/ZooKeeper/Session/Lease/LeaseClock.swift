@@ -43,21 +43,21 @@
 package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendable where Instant.Duration == Duration {
     /// Deliberate bugs for mutation testing. Every switch is `true` in production, and setting one to `false` injects
     /// its bug. The simulation injects each bug to show that the corresponding safeguard is necessary.
-    package struct Rules: Hashable, Sendable {
+    package struct InjectedBugs: Hashable, Sendable {
         /// Bug when `false`: confirms a lease with a single quorum write instead of two that are spaced apart.
-        package var confirmsByTwoProofs = true
+        package var isSingleWriteBugDisabled = true
         /// Bug when `false`: measures the lease from when a response arrived, which may have been delayed, instead of
         /// from when the request was sent.
-        package var countsFromTheStart = true
+        package var isResponseTimeBugDisabled = true
         /// Bug when `false`: treats reads as quorum writes, although a follower that the leader has dropped still
         /// responds to reads.
-        package var provesByWritesOnly = true
+        package var isReadAsWriteBugDisabled = true
         /// Bug when `false`: counts an activity immediately instead of after ``LeaseClock/relayAllowance``, although
         /// the follower relays it only at the leader's next ping.
-        package var allowsForRelay = true
+        package var isInstantRelayBugDisabled = true
 
         package init() {}
-        package static var sound: Self { Self() }
+        package static var none: Self { Self() }
     }
 
     /// The client's lease settings.
@@ -71,7 +71,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         package init() {}
     }
 
-    package struct Answered: Hashable, Sendable {
+    package struct RoundTrip: Hashable, Sendable {
         package var start: Instant
         package var end: Instant
     }
@@ -80,7 +80,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     /// them.
     private struct Intervals: Hashable, Sendable {
         var relayAllowance: Duration
-        var proofSpacing: Duration
+        var writeSpacing: Duration
         /// The sum of `relayAllowance` and `writeSpacing`.
         var provisionalAllowance: Duration
         var half: Duration
@@ -88,18 +88,19 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         var resolution: Duration
         var lifetime: Duration
 
-        init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: Rules) {
+        init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: InjectedBugs) {
             relayAllowance =
-                injectedBugs.allowsForRelay ? min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4) : .zero
-            proofSpacing = timeout / 12
-            provisionalAllowance = relayAllowance + proofSpacing
+                injectedBugs.isInstantRelayBugDisabled
+                ? min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4) : .zero
+            writeSpacing = timeout / 12
+            provisionalAllowance = relayAllowance + writeSpacing
             half = timeout / 2
             resolution = timeout / 64
             lifetime = timeout * (1 - configuration.drift)
         }
     }
 
-    private let rules: Rules
+    private let injectedBugs: InjectedBugs
     private let configuration: Configuration
     private var intervals: Intervals
     /// The negotiated session timeout.
@@ -112,21 +113,21 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
     /// The activities, ordered by when their responses arrived. Like `quorumWrites`, this is only a sample, with a
     /// minimum interval between entries.
-    package private(set) var activities: [Answered] = []
-    package private(set) var proofs: [Answered] = []
+    package private(set) var activities: [RoundTrip] = []
+    package private(set) var quorumWrites: [RoundTrip] = []
     package private(set) var isConnected = false
     package private(set) var floor: Instant?
     /// The last instant at which the session was known to be disconnected.
-    package private(set) var lastDown: Instant?
+    package private(set) var lastSeenDisconnected: Instant?
     /// The instant from which ``validUntil`` is measured.
     package private(set) var base: Instant?
     package private(set) var confirmedBase: Instant?
 
-    package init(timeout: Duration, configuration: Configuration = .init(), rules: Rules = .sound) {
+    package init(timeout: Duration, configuration: Configuration = .init(), injectedBugs: InjectedBugs = .none) {
         self.timeout = timeout
         self.configuration = configuration
-        self.rules = rules
-        intervals = Intervals(timeout, configuration, rules)
+        self.injectedBugs = injectedBugs
+        intervals = Intervals(timeout, configuration, injectedBugs)
     }
 
     /// How long before a write a response must have arrived for the leader to learn of that activity before the write.
@@ -134,33 +135,33 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     package var relayAllowance: Duration { intervals.relayAllowance }
 
     /// The minimum interval between two quorum writes for the second to confirm the first.
-    package var proofSpacing: Duration { intervals.proofSpacing }
+    package var writeSpacing: Duration { intervals.writeSpacing }
 
     /// The earliest quorum write on this connection that no later write has confirmed.
-    var firstUnconfirmedProof: Answered? {
-        proofs.last.flatMap { last in proofs.first { $0.end > last.start.rewound(by: proofSpacing) } }
+    var firstUnconfirmedWrite: RoundTrip? {
+        quorumWrites.last.flatMap { last in quorumWrites.first { $0.end > last.start.rewound(by: writeSpacing) } }
     }
 
     // MARK: Recording events
 
     /// Records that at `instant` there was neither a connection nor a handshake.
-    package mutating func sawNoConnection(at instant: Instant) {
-        lastDown = max(lastDown ?? instant, instant)
+    package mutating func recordNoConnection(at instant: Instant) {
+        lastSeenDisconnected = max(lastSeenDisconnected ?? instant, instant)
     }
 
     /// Records a new connection. `timeout` is the session timeout that was negotiated for it.
     package mutating func connected(timeout: Duration) {
         // The last request on the previous connection also precedes this handshake, so it can raise the floor.
         let last = activities.last?.start
-        floor = later(later(floor, lastDown), last)
-        intervals = Intervals(timeout, configuration, rules)
+        floor = later(later(floor, lastSeenDisconnected), last)
+        intervals = Intervals(timeout, configuration, injectedBugs)
         if timeout < self.timeout {
             validUntil = base.map { min(validUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
             confirmedUntil = confirmedBase.map { min(confirmedUntil ?? $0, $0.advanced(by: intervals.lifetime)) }
         }
         self.timeout = timeout
         activities = []
-        proofs = []
+        quorumWrites = []
         isConnected = true
     }
 
@@ -180,22 +181,23 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     ///     extend the lease provisionally. Without this, a session that last wrote half a timeout ago would have to
     ///     wait for a second quorum write, while a session whose lease had expired would need only one. Pass zero while
     ///     a grant is held, so that the holder relies on the confirmed lease for as long as it lasts.
-    package mutating func answered(
-        from start: Instant, to end: Instant, isProof: Bool, least: Duration = .zero
+    package mutating func recordResponse(
+        from start: Instant, to end: Instant, isQuorumWrite: Bool, minimumRemaining least: Duration = .zero
     ) {
         guard isConnected, start <= end else { return }
-        let start = rules.countsFromTheStart ? start : end
-        if isProof || !rules.provesByWritesOnly { recordQuorumWrite(start, end, least) }
-        Self.keep(Answered(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
+        let start = injectedBugs.isResponseTimeBugDisabled ? start : end
+        if isQuorumWrite || !injectedBugs.isReadAsWriteBugDisabled { recordQuorumWrite(start, end, least) }
+        Self.keep(RoundTrip(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
     }
 
     private mutating func recordQuorumWrite(_ start: Instant, _ end: Instant, _ minimumRemaining: Duration) {
         defer {
-            Self.keep(Answered(start: start, end: end), in: &proofs, for: timeout, resolution: intervals.resolution)
+            Self.keep(
+                RoundTrip(start: start, end: end), in: &quorumWrites, for: timeout, resolution: intervals.resolution)
         }
-        let latestEnd = start.rewound(by: proofSpacing)
-        let first = proofs.last { $0.end <= latestEnd }
-        let verifiedStart = rules.confirmsByTwoProofs ? first?.start : start
+        let latestEnd = start.rewound(by: writeSpacing)
+        let first = quorumWrites.last { $0.end <= latestEnd }
+        let verifiedStart = injectedBugs.isSingleWriteBugDisabled ? first?.start : start
         if let confirmed = latest(endedBy: verifiedStart?.rewound(by: relayAllowance)) {
             confirmedBase = max(confirmedBase ?? confirmed, confirmed)
             confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: intervals.lifetime))
@@ -240,7 +242,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     /// This method is static because an instance method would require a copy of the clock, including the array that is
     /// about to be modified.
     private static func keep(
-        _ response: Answered, in history: inout [Answered], for timeout: Duration, resolution: Duration
+        _ response: RoundTrip, in history: inout [RoundTrip], for timeout: Duration, resolution: Duration
     ) {
         let horizon = response.end.rewound(by: timeout)
         // Keep the most recent of the expired entries, because there may be no other entry between it and the new one.

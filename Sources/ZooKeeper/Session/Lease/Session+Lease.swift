@@ -10,7 +10,7 @@ extension Session {
     /// commit.
     private static var maximumChecksPerHeartbeat: Int { 32 }
 
-    package var standing: Standing { core.withLock { $0.lease.standing } }
+    package var leaseValidity: LeaseValidity { core.withLock { $0.lease.validity } }
 
     /// Returns the instant until which the session is guaranteed to exist, or `nil` if no quorum write has established
     /// that yet.
@@ -28,17 +28,17 @@ extension Session {
     ///   - onEnd: The handler for a znode that holds a grant. It is called at most once, when only the stop margin of
     ///     the lease remains or when the znode is found to have been deleted. It runs on the timer thread or the event
     ///     loop's thread.
-    package func keepProven(
-        _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (ProofEnd) -> Void)?
-    ) -> ProvenNodeID {
+    package func startMonitoring(
+        _ node: NodePath, confirmed: Bool = false, onEnd: (@Sendable (GrantEndReason) -> Void)?
+    ) -> MonitoredNodeID {
         core.withLock { core in
-            let id = core.lease.add(ProvenNode(node: node, needsConfirmedLease: confirmed, onEnd: onEnd))
-            armUpkeep(&core)
+            let id = core.lease.add(MonitoredNode(node: node, needsConfirmedLease: confirmed, onEnd: onEnd))
+            scheduleRenewal(&core)
             return id
         }
     }
 
-    package func stopProving(_ id: ProvenNodeID) {
+    package func stopMonitoring(_ id: MonitoredNodeID) {
         let monitoredNode = core.withLock { $0.lease.remove(id) }
         _ = monitoredNode
     }
@@ -46,13 +46,13 @@ extension Session {
     // MARK: The timer
 
     /// Schedules the timer for the next renewal request, connection check or lease deadline, whichever is due first.
-    func armUpkeep(_ core: inout Core) {
-        if case .ended = core.link { return }
+    func scheduleRenewal(_ core: inout Core) {
+        if case .ended = core.connectionStatus { return }
         let now = Uptime.now
         var due =
-            core.link == .connected
-            ? core.lease.nextQuestion ?? now
-            : now + core.lease.pace.lookout
+            core.connectionStatus == .connected
+            ? core.lease.nextRequestTime ?? now
+            : now + core.lease.intervals.connectionCheck
         if let deadline = core.lease.deadline { due = min(due, max(deadline, now)) }
         if let timer = core.lease.timer {
             guard due < timer.due else { return }
@@ -67,7 +67,7 @@ extension Session {
     private enum RenewalRequest {
         case read
         /// Sends a heartbeat for these znodes. `unreadable` is a znode that must be checked in a separate request.
-        case heartbeat([(id: ProvenNodeID, node: NodePath)], unreadable: (id: ProvenNodeID, node: NodePath)?)
+        case heartbeat([(id: MonitoredNodeID, node: NodePath)], unreadable: (id: MonitoredNodeID, node: NodePath)?)
     }
 
     /// - Parameter timer: The number of the timer that fired. A timer that was replaced just as it fired does nothing,
@@ -77,15 +77,17 @@ extension Session {
         // after `now`. However, the C client sends its handshake just before it updates its state, and its thread may
         // be preempted in between. A check therefore counts only if the next check also finds no connection.
         let now = Uptime.now
-        let hasNoConnection = carrier.hasNoConnection
-        let (ended, request) = core.withLock { core -> ([@Sendable (ProofEnd) -> Void], RenewalRequest?) in
+        let hasNoConnection = transport.hasNoConnection
+        let (ended, request) = core.withLock { core -> ([@Sendable (GrantEndReason) -> Void], RenewalRequest?) in
             guard core.lease.timer?.number == timer else { return ([], nil) }
             core.lease.timer = nil
-            if hasNoConnection, let last = core.lease.lastDown { core.lease.clock.sawNoConnection(at: last) }
-            core.lease.lastDown = hasNoConnection ? now : nil
-            let ended = core.lease.endHoldings(at: now)
-            let request = core.link == .connected ? nextRenewalRequest(at: now, &core) : nil
-            armUpkeep(&core)
+            if hasNoConnection, let last = core.lease.lastSeenDisconnected {
+                core.lease.clock.recordNoConnection(at: last)
+            }
+            core.lease.lastSeenDisconnected = hasNoConnection ? now : nil
+            let ended = core.lease.endExpiredGrants(at: now)
+            let request = core.connectionStatus == .connected ? nextRenewalRequest(at: now, &core) : nil
+            scheduleRenewal(&core)
             return (ended, request)
         }
         for onEnd in ended { onEnd(.leaseEnded) }
@@ -99,66 +101,66 @@ extension Session {
     }
 
     private func nextRenewalRequest(at now: Uptime, _ core: inout Core) -> RenewalRequest? {
-        if let due = core.lease.nextQuestion, due > now { return nil }
-        guard core.lease.beginQuestion(at: now) else { return .read }
-        var readable: [(id: ProvenNodeID, node: NodePath)] = []
-        var unreadable: [(id: ProvenNodeID, node: NodePath)] = []
-        core.lease.provenNodes.forEach { key, monitoredNode in
-            let entry = (ProvenNodeID(key: key), monitoredNode.node)
+        if let due = core.lease.nextRequestTime, due > now { return nil }
+        guard core.lease.beginRequest(at: now) else { return .read }
+        var readable: [(id: MonitoredNodeID, node: NodePath)] = []
+        var unreadable: [(id: MonitoredNodeID, node: NodePath)] = []
+        core.lease.monitoredNodes.forEach { key, monitoredNode in
+            let entry = (MonitoredNodeID(key: key), monitoredNode.node)
             if monitoredNode.isReadable { readable.append(entry) } else { unreadable.append(entry) }
         }
-        let first = readable.isEmpty ? 0 : core.lease.nextProvenNode % readable.count
+        let first = readable.isEmpty ? 0 : core.lease.nextNodeIndex % readable.count
         let part = (readable[first...] + readable[..<first]).prefix(Self.maximumChecksPerHeartbeat)
-        core.lease.nextProvenNode = first + part.count
+        core.lease.nextNodeIndex = first + part.count
         guard !unreadable.isEmpty else { return .heartbeat(Array(part), unreadable: nil) }
-        core.lease.lastUnreadableNode = (core.lease.lastUnreadableNode + 1) % unreadable.count
-        return .heartbeat(Array(part), unreadable: unreadable[core.lease.lastUnreadableNode])
+        core.lease.lastUnreadableIndex = (core.lease.lastUnreadableIndex + 1) % unreadable.count
+        return .heartbeat(Array(part), unreadable: unreadable[core.lease.lastUnreadableIndex])
     }
 
     /// Checks whether a znode has been deleted when the client lacks permission to read it, and so cannot watch it.
-    private func checkExistence(of monitoredNode: (id: ProvenNodeID, node: NodePath)) {
+    private func checkExistence(of monitoredNode: (id: MonitoredNodeID, node: NodePath)) {
         submit(.commit([.check(monitoredNode.node, version: nil)]), deadline: .now + timeout) { [weak self] result in
             guard let self, case .failure(let failure) = result, failure.code == .noNode else { return }
-            core.withLock { $0.lease.remove(monitoredNode.id) }?.onEnd?(.nodeIsGone)
+            core.withLock { $0.lease.remove(monitoredNode.id) }?.onEnd?(.nodeDeleted)
         }
     }
 
-    private func sendHeartbeat(for monitored: [(id: ProvenNodeID, node: NodePath)]) {
+    private func sendHeartbeat(for monitored: [(id: MonitoredNodeID, node: NodePath)]) {
         // If the client cannot read any of the znodes, check a parent instead, which at least verifies that the session
         // exists. Every contender has permission to read the parent.
-        let nodes = monitored.isEmpty ? [core.withLock(\.lease.someParent)] : monitored.map(\.node)
+        let nodes = monitored.isEmpty ? [core.withLock(\.lease.anyParent)] : monitored.map(\.node)
         submit(.commit(nodes.map { .check($0, version: nil) }), deadline: .now + timeout) { [weak self] result in
             self?.handleHeartbeatResult(monitored, result)
         }
     }
 
-    private func handleHeartbeatResult(_ monitored: [(id: ProvenNodeID, node: NodePath)], _ result: RequestResult) {
+    private func handleHeartbeatResult(_ monitored: [(id: MonitoredNodeID, node: NodePath)], _ result: RequestResult) {
         var rest = monitored
-        let (deleted, shouldRetry) = core.withLock { core -> (ProvenNode?, Bool) in
-            core.lease.isProofUnderway = false
+        let (deleted, shouldRetry) = core.withLock { core -> (MonitoredNode?, Bool) in
+            core.lease.isHeartbeatInFlight = false
             guard case .failure(let failure) = result, failure.code == .noNode || failure.code == .notAuthorized,
                 let index = failure.failedOperation, rest.indices.contains(index)
             else {
-                armUpkeep(&core)
+                scheduleRenewal(&core)
                 return (nil, false)
             }
             let id = rest.remove(at: index).id
             let exists = failure.code == .notAuthorized
-            if exists { core.lease.provenNodes[id.key]?.isReadable = false }
+            if exists { core.lease.monitoredNodes[id.key]?.isReadable = false }
             let deleted = exists ? nil : core.lease.remove(id)
             // Send another heartbeat immediately. The other znodes are still unverified, and the znodes that the client
             // cannot read still need the session to be verified.
-            core.lease.isProofUnderway = core.lease.provenNodes.count > 0
-            return (deleted, core.lease.isProofUnderway)
+            core.lease.isHeartbeatInFlight = core.lease.monitoredNodes.count > 0
+            return (deleted, core.lease.isHeartbeatInFlight)
         }
-        deleted?.onEnd?(.nodeIsGone)
+        deleted?.onEnd?(.nodeDeleted)
         if shouldRetry { sendHeartbeat(for: rest) }
     }
 }
 
 extension ZooKeeperError.Code {
     /// Whether the code comes from a server's response, as opposed to the client reporting that no response arrived.
-    var isAnswer: Bool {
+    var isServerResponse: Bool {
         switch self {
         case .noNode, .nodeExists, .badVersion, .notEmpty, .notAuthorized, .noChildrenForEphemerals: true
         default: false

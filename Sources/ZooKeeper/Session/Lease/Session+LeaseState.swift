@@ -2,7 +2,7 @@
 /// is due. The session's mutex protects all of these values.
 extension Session {
     /// The number of renewal requests per session timeout once the lease is fresh.
-    package static var upkeepsPerTimeout: Int { 6 }
+    package static var renewalsPerTimeout: Int { 6 }
 
     package struct LeaseSettings: Sendable {
         package var clock = LeaseClock<Uptime>.Configuration()
@@ -10,20 +10,20 @@ extension Session {
         package var stopMargin: Duration?
         /// The remaining lease time that a holder needs to start work, if that exceeds the stop margin. It is capped at
         /// 1/3 of the session timeout.
-        package var leastForHolder = Duration.zero
+        package var minimumLeaseForHolder = Duration.zero
 
         package init() {}
     }
 
     /// How long the session's lease is valid, and how much of it a new grant needs.
-    package struct Standing: Hashable, Sendable {
+    package struct LeaseValidity: Hashable, Sendable {
         /// The instant until which the session is guaranteed to exist, or `nil` if no quorum write has established that
         /// yet.
         package var validUntil: Uptime?
         /// The end of the confirmed lease, which is backed by two quorum writes.
         package var confirmedUntil: Uptime?
         /// The remaining lease time that a new grant requires.
-        package var least: Duration
+        package var minimumRemaining: Duration
 
         /// Returns whether enough lease time remains for a new grant. If not, the lease must be extended first.
         ///
@@ -31,12 +31,12 @@ extension Session {
         ///   can be so short that a single late heartbeat would let it expire.
         package func isValid(at now: Uptime, confirmed: Bool = false) -> Bool {
             guard let until = validUntil, !confirmed || confirmedUntil == until else { return false }
-            return now + least < until
+            return now + minimumRemaining < until
         }
     }
 
     /// A znode that the session checks in its heartbeats, because it holds a grant or is next in line for one.
-    struct ProvenNode {
+    struct MonitoredNode {
         var node: NodePath
         /// Whether the ACL allows this client to read the znode. A heartbeat cannot include an unreadable znode,
         /// because its check would fail. The error code of a separate check still shows whether the znode exists.
@@ -44,107 +44,110 @@ extension Session {
         /// Whether the grant ends with the confirmed lease, even if a provisional one lasts longer.
         var needsConfirmedLease = false
         /// Called when the grant ends. This is `nil` if the znode does not hold a grant yet.
-        var onEnd: (@Sendable (ProofEnd) -> Void)?
+        var onEnd: (@Sendable (GrantEndReason) -> Void)?
     }
 
-    package enum ProofEnd: Hashable, Sendable {
+    package enum GrantEndReason: Hashable, Sendable {
         case leaseEnded
-        case nodeIsGone
+        case nodeDeleted
     }
 
-    package struct ProvenNodeID: Hashable, Sendable { let key: UInt64 }
+    package struct MonitoredNodeID: Hashable, Sendable { let key: UInt64 }
 
     /// Intervals derived from the session timeout. They are computed once per connection, because every contender needs
     /// them for every event.
-    struct Pace {
+    struct LeaseIntervals {
         /// How long before the lease ends its holders are notified to stop. It is capped at 1/4 of the negotiated
         /// session timeout, which may be much shorter than the requested timeout. With a larger margin, no lease would
         /// ever be long enough for a grant.
         let stopMargin: Duration
         /// The remaining lease time that a new grant requires: the stop margin, plus time for the two quorum writes
         /// that extend the lease.
-        let least: Duration
+        let minimumRemaining: Duration
         /// The interval between renewal requests.
         let period: Duration
         /// The interval between a quorum write and the heartbeat that confirms it, which is slightly longer than
         /// ``LeaseClock/writeSpacing``.
         let confirmation: Duration
         /// The longest server pause that a lease is designed to survive.
-        let standstill: Duration
+        let serverPause: Duration
         /// The time that must remain after the response to the latest quorum write for the lease to count as fresh. It
         /// covers the interval until the next heartbeat, a server pause, and the default stop margin.
         let freshness: Duration
         /// The interval between checks of the connection state while the session is disconnected.
-        let lookout: Duration
+        let connectionCheck: Duration
 
         init(_ clock: LeaseClock<Uptime>, _ settings: LeaseSettings) {
             let timeout = clock.timeout
             stopMargin = min(settings.stopMargin ?? timeout / 20, timeout / 4)
-            least = max(stopMargin, min(settings.leastForHolder, timeout / 3)) + clock.proofSpacing * 1.5
-            period = timeout / Session.upkeepsPerTimeout
-            confirmation = clock.proofSpacing * 1.05
-            standstill = timeout / 4
-            freshness = period + standstill + timeout / 20
-            lookout = timeout / 20
+            minimumRemaining =
+                max(stopMargin, min(settings.minimumLeaseForHolder, timeout / 3)) + clock.writeSpacing * 1.5
+            period = timeout / Session.renewalsPerTimeout
+            confirmation = clock.writeSpacing * 1.05
+            serverPause = timeout / 4
+            freshness = period + serverPause + timeout / 20
+            connectionCheck = timeout / 20
         }
     }
 
     /// The state of lease renewal, protected by the session's mutex.
-    struct Upkeep {
-        private(set) var pace: Pace
+    struct LeaseRenewal {
+        private(set) var intervals: LeaseIntervals
         var clock: LeaseClock<Uptime>
         let settings: LeaseSettings
-        var provenNodes = SlotArray<ProvenNode>()
+        var monitoredNodes = SlotArray<MonitoredNode>()
         /// The number of monitored znodes that hold a grant.
-        var holdings = 0
+        var grantCount = 0
         /// The number of grants that require a confirmed lease.
         private var confirmedGrantCount = 0
         var timer: (id: TimerThread.ID, due: Uptime, number: UInt64)?
         var timersSet: UInt64 = 0
-        var lastQuestion: Uptime?
+        var lastRequestTime: Uptime?
         /// When the most recent heartbeat was requested.
-        var lastProof: Uptime?
+        var lastHeartbeat: Uptime?
         /// The time of the most recent connection check if it found no connection, or `nil` otherwise.
-        var lastDown: Uptime?
-        var isProofUnderway = false
+        var lastSeenDisconnected: Uptime?
+        var isHeartbeatInFlight = false
         /// The index of the znode at which the next heartbeat starts, when there are too many znodes for one heartbeat.
-        var nextProvenNode = 0
+        var nextNodeIndex = 0
         /// The index of the unreadable znode that was checked most recently.
-        var lastUnreadableNode = 0
+        var lastUnreadableIndex = 0
 
         init(_ settings: LeaseSettings, timeout: Duration) {
             self.settings = settings
             clock = LeaseClock(timeout: timeout, configuration: settings.clock)
-            pace = Pace(clock, settings)
+            intervals = LeaseIntervals(clock, settings)
         }
 
         mutating func connected(timeout: Duration) {
             clock.connected(timeout: timeout)
-            pace = Pace(clock, settings)
+            intervals = LeaseIntervals(clock, settings)
         }
 
         /// Records a response; see ``LeaseClock/recordResponse(from:to:isQuorumWrite:minimumRemaining:)``. While the
         /// session holds no grants, the lease must stay long enough for a grant that starts at any time before the next
         /// quorum write confirms this one.
-        mutating func answered(from start: Uptime, to end: Uptime, isProof: Bool) {
-            let minimum = holdings > 0 ? .zero : pace.least + pace.confirmation
-            clock.answered(from: start, to: end, isProof: isProof, least: minimum)
+        mutating func recordResponse(from start: Uptime, to end: Uptime, isQuorumWrite: Bool) {
+            let minimum = grantCount > 0 ? .zero : intervals.minimumRemaining + intervals.confirmation
+            clock.recordResponse(from: start, to: end, isQuorumWrite: isQuorumWrite, minimumRemaining: minimum)
         }
 
-        var standing: Standing {
-            Standing(validUntil: clock.validUntil, confirmedUntil: clock.confirmedUntil, least: pace.least)
+        var validity: LeaseValidity {
+            LeaseValidity(
+                validUntil: clock.validUntil, confirmedUntil: clock.confirmedUntil,
+                minimumRemaining: intervals.minimumRemaining)
         }
 
-        var someParent: NodePath {
+        var anyParent: NodePath {
             var parent: NodePath?
-            provenNodes.forEach { parent = parent ?? $1.node.parent }
+            monitoredNodes.forEach { parent = parent ?? $1.node.parent }
             return parent ?? .root
         }
 
         /// Whether the lease has been extended as far as possible. Each quorum write confirms the previous one, so
         /// heartbeats can then continue at the same interval.
         var isFresh: Bool {
-            guard let until = clock.confirmedUntil, until == clock.validUntil, let last = clock.proofs.last else {
+            guard let until = clock.confirmedUntil, until == clock.validUntil, let last = clock.quorumWrites.last else {
                 return false
             }
             // After a reconnect, the lease is measured from the handshake until a response on the new connection has
@@ -152,75 +155,77 @@ extension Session {
             // margin would lose its lease.
             if let base = clock.base, let floor = clock.floor, base <= floor { return false }
             // Measure from the response, because a delayed write leaves less time than its start suggests.
-            return until - last.end > pace.freshness
+            return until - last.end > intervals.freshness
         }
 
         /// When the next renewal request is due, or `nil` if it is due immediately.
-        var nextQuestion: Uptime? {
-            guard provenNodes.count > 0 else { return lastQuestion.map { $0 + pace.period } }
-            if isFresh, let lastProof { return lastProof + pace.period }
+        var nextRequestTime: Uptime? {
+            guard monitoredNodes.count > 0 else { return lastRequestTime.map { $0 + intervals.period } }
+            if isFresh, let lastHeartbeat { return lastHeartbeat + intervals.period }
             // Reads cannot confirm the lease. That takes a heartbeat sent some time after the previous quorum write,
             // which may have been any write, such as the creation of a contender's znode.
-            guard let end = clock.proofs.last?.end else { return lastProof.map { $0 + pace.confirmation } }
-            let due = max(lastProof ?? end, end) + pace.confirmation
+            guard let end = clock.quorumWrites.last?.end else {
+                return lastHeartbeat.map { $0 + intervals.confirmation }
+            }
+            let due = max(lastHeartbeat ?? end, end) + intervals.confirmation
             // A write that came too early to confirm its predecessor must not postpone the heartbeat until a holder
             // runs out of time. Also reserve time for a server pause, unless a heartbeat has been sent since the first
             // unconfirmed write. Without that exception, slow servers would receive twice as many heartbeats.
-            guard let deadline, let first = clock.firstUnconfirmedProof?.end else { return due }
-            let hasSentHeartbeatSince = lastProof.map { $0 > first } ?? false
-            let reserve = pace.confirmation + (hasSentHeartbeatSince ? .zero : pace.standstill)
+            guard let deadline, let first = clock.firstUnconfirmedWrite?.end else { return due }
+            let hasSentHeartbeatSince = lastHeartbeat.map { $0 > first } ?? false
+            let reserve = intervals.confirmation + (hasSentHeartbeatSince ? .zero : intervals.serverPause)
             guard deadline < due + reserve else { return due }
-            return max(lastProof ?? first, first) + pace.confirmation
+            return max(lastHeartbeat ?? first, first) + intervals.confirmation
         }
 
         /// Records that the renewal request that was due is being sent.
         ///
         /// - Returns: `true` if the request should be a heartbeat, or `false` if it should be a read.
-        mutating func beginQuestion(at now: Uptime) -> Bool {
-            lastQuestion = now
-            guard provenNodes.count > 0 else { return false }
-            lastProof = now
-            defer { isProofUnderway = true }
-            return !isProofUnderway
+        mutating func beginRequest(at now: Uptime) -> Bool {
+            lastRequestTime = now
+            guard monitoredNodes.count > 0 else { return false }
+            lastHeartbeat = now
+            defer { isHeartbeatInFlight = true }
+            return !isHeartbeatInFlight
         }
 
         /// When the first holder must be notified to stop.
-        var deadline: Uptime? { holdings > 0 ? deadline(confirmed: confirmedGrantCount > 0) : nil }
+        var deadline: Uptime? { grantCount > 0 ? deadline(confirmed: confirmedGrantCount > 0) : nil }
 
         private func deadline(confirmed: Bool) -> Uptime? {
-            validUntil(confirmed: confirmed).map { $0 - pace.stopMargin }
+            validUntil(confirmed: confirmed).map { $0 - intervals.stopMargin }
         }
 
         func validUntil(confirmed: Bool) -> Uptime? { confirmed ? clock.confirmedUntil : clock.validUntil }
 
-        mutating func add(_ monitoredNode: ProvenNode) -> ProvenNodeID {
+        mutating func add(_ monitoredNode: MonitoredNode) -> MonitoredNodeID {
             count(monitoredNode, as: 1)
-            return ProvenNodeID(key: provenNodes.insert(monitoredNode))
+            return MonitoredNodeID(key: monitoredNodes.insert(monitoredNode))
         }
 
-        mutating func remove(_ id: ProvenNodeID) -> ProvenNode? {
-            let monitoredNode = provenNodes.remove(id.key)
+        mutating func remove(_ id: MonitoredNodeID) -> MonitoredNode? {
+            let monitoredNode = monitoredNodes.remove(id.key)
             if let monitoredNode { count(monitoredNode, as: -1) }
             return monitoredNode
         }
 
-        private mutating func count(_ monitoredNode: ProvenNode, as change: Int) {
+        private mutating func count(_ monitoredNode: MonitoredNode, as change: Int) {
             guard monitoredNode.onEnd != nil else { return }
-            holdings += change
+            grantCount += change
             if monitoredNode.needsConfirmedLease { confirmedGrantCount += change }
         }
 
         /// Ends the grants whose deadline has passed, and returns the handlers to call.
-        mutating func endHoldings(at now: Uptime) -> [@Sendable (ProofEnd) -> Void] {
+        mutating func endExpiredGrants(at now: Uptime) -> [@Sendable (GrantEndReason) -> Void] {
             guard let first = deadline, first <= now else { return [] }
             let endsAll = deadline(confirmed: false).map { $0 <= now } ?? true
-            var ended: [@Sendable (ProofEnd) -> Void] = []
-            provenNodes.update { monitoredNode in
+            var ended: [@Sendable (GrantEndReason) -> Void] = []
+            monitoredNodes.update { monitoredNode in
                 guard let onEnd = monitoredNode.onEnd, endsAll || monitoredNode.needsConfirmedLease else { return }
                 ended.append(onEnd)
                 monitoredNode.onEnd = nil
             }
-            holdings -= ended.count
+            grantCount -= ended.count
             confirmedGrantCount = 0
             return ended
         }

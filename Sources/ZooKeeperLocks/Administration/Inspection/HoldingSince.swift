@@ -16,7 +16,7 @@ enum HoldingSince {
     ///   - parent: The `Stat` of the lock's path, as of the listing.
     ///   - record: The data of the lock's path, at the same version as `parent`.
     /// - Returns: Milliseconds since 1970 according to the server's clock, or `nil` if the time cannot be inferred.
-    static func moment(_ head: ContenderName, _ entry: QueueEntry, parent: Stat, record: ParentData?) -> Int64? {
+    static func grantTime(_ head: ContenderName, _ entry: QueueEntry, parent: Stat, record: ParentData?) -> Int64? {
         guard !entry.isHidden else { return nil }
         if head.sequence.rawValue == 0 || parent.pzxid == entry.fencingToken.rawValue { return entry.entered }
         guard case .ours(let lastHead?, _)? = record, entry.claim == .exclusive, lastHead.claim == .exclusive,
@@ -31,10 +31,10 @@ extension QueueReader {
     /// the path's data is unreadable or has changed since the listing.
     func holdingSince(_ snapshot: QueueSnapshot, _ parent: Stat) async -> Int64? {
         guard let holder = snapshot.holder, let name = ContenderName(String(holder.node.name)) else { return nil }
-        if let time = HoldingSince.moment(name, holder, parent: parent, record: nil) { return time }
+        if let time = HoldingSince.grantTime(name, holder, parent: parent, record: nil) { return time }
         guard parent.dataLength > 0, let (data, stat) = try? await client.get(path), stat.mzxid == parent.mzxid else {
             return nil
         }
-        return HoldingSince.moment(name, holder, parent: parent, record: ParentData(data))
+        return HoldingSince.grantTime(name, holder, parent: parent, record: ParentData(data))
     }
 }

@@ -55,7 +55,7 @@ public struct QueueEntry: Hashable, Sendable {
         session = stat.ephemeralOwner
         version = stat.version
         owner = data.flatMap(Owner.init)
-        revocation = data.flatMap(RevocationRequest.init(contendersData:))
+        revocation = data.flatMap(RevocationRequest.init(contenderData:))
         identifier = owner == nil && revocation == nil ? data.flatMap(Self.text) : nil
     }
 
@@ -71,7 +71,7 @@ public struct QueueEntry: Hashable, Sendable {
 
 extension QueueEntry: CustomStringConvertible {
     /// A short description of the contender.
-    public var description: String { owner?.description ?? identifier?.plain ?? String(node.name) }
+    public var description: String { owner?.description ?? identifier?.sanitized ?? String(node.name) }
 }
 
 extension QueueEntry.Naming {

@@ -34,7 +34,7 @@ struct PathReplacement: Sendable {
         var raisesVersion = true
         while true {
             do throws(ZooKeeperError) {
-                return try await ZooKeeperClient.answering(by: deadline) { () async throws(ZooKeeperError) in
+                return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
                     _ = try await client.commit(try await transaction(raisesVersion: raisesVersion))
                 }
             } catch {
@@ -75,7 +75,7 @@ struct PathReplacement: Sendable {
         let requestDeadline = ContinuousClock.now + client.configuration.requestTimeout
         let limit = deadline.map { min(requestDeadline, max($0, .now + .seconds(1))) } ?? requestDeadline
         do throws(LockError) {
-            return try await Patience.until(limit).ask(about: path) { () async throws(ZooKeeperError) in
+            return try await RetryDeadline.until(limit).perform(on: path) { () async throws(ZooKeeperError) in
                 try await client.sync(path)
                 guard try await client.exists(lease.node) == nil, let found = try await client.getIfExists(path) else {
                     return false
@@ -164,6 +164,7 @@ extension [ACL] {
     ///   for sessions without the `admin` permission.
     func checkHashes(of path: NodePath) throws(ZooKeeperError) {
         guard contains(where: { $0.scheme == "digest" && $0.id.hasSuffix(":x") }) else { return }
-        throw RequestFailure(.notAuthorized).lacking("admin", on: path).error(operation: "get ACL", path: path)
+        throw RequestFailure(.notAuthorized).requiringPermission("admin", on: path).error(
+            operation: "get ACL", path: path)
     }
 }

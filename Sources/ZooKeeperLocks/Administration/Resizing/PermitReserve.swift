@@ -15,14 +15,14 @@ struct PermitReserve: Hashable, Sendable {
     /// The name prefix of reserve znodes. Real contenders have random UUIDs, so their names do not match it.
     private static let namePrefix = "_c_00000000-0000-0000-0000-"
 
-    static func isPart(_ name: ContenderName) -> Bool {
+    static func isReserveNode(_ name: ContenderName) -> Bool {
         guard case .permits = name.claim else { return false }
         return name.sequence.rawValue == 0 && name.string.hasPrefix(namePrefix)
     }
 
     /// Finds the reserve among the children of a semaphore's path.
     init(_ children: [String]) {
-        let parts = children.compactMap { ContenderName($0) }.filter(Self.isPart)
+        let parts = children.compactMap { ContenderName($0) }.filter(Self.isReserveNode)
         names = parts.map(\.string).sorted()
         permits = parts.reduce(0) { if case .permits(let count) = $1.claim { $0 + count } else { $0 } }
     }
@@ -72,7 +72,7 @@ extension PermitReserve {
 
     /// Returns whether every reserve znode still exists. Names are never reused, so if they do, they have existed
     /// continuously.
-    func isThere(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Bool {
+    func exists(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Bool {
         for name in names {
             do throws(ZooKeeperError) {
                 guard try await client.exists(path.appending(unchecked: name)) != nil else { return false }

@@ -38,11 +38,11 @@ final class PermitTransition: Sendable {
 
     /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
     func acquire(
-        _ count: Int, _ queue: QueueEntrance, timeout: Duration?,
+        _ count: Int, _ queue: LockQueue, timeout: Duration?,
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         let begin = ContinuousClock.now
-        let retry = Patience(timeout)
+        let retry = RetryDeadline(timeout)
         while true {
             let (stored, known) = state.withLock { ($0.stored, $0.reserve) }
             do throws(LockError) {
@@ -52,10 +52,10 @@ final class PermitTransition: Sendable {
                 }
                 var reserve = known
                 if stored > permits, reserve == nil { reserve = try await reserveExcess(stored, queue, retry) }
-                let remaining = timeout?.rest(since: begin)
+                let remaining = timeout?.remaining(since: begin)
                 var policy = queue.policy
                 policy.permits = stored
-                let lease = try await QueueEntrance(queue, policy: policy)
+                let lease = try await LockQueue(queue, policy: policy)
                     .acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
                 if stored <= permits { return lease }
                 if try await isCovered(lease, by: reserve, queue, timeout == nil ? .whileHeld(lease) : retry) {
@@ -74,12 +74,12 @@ final class PermitTransition: Sendable {
     }
 
     /// Returns how many permits updated clients can currently hold at the same time.
-    func available(_ queue: QueueEntrance, timeout: Duration?) async throws(LockError) -> Int {
-        min(permits, try await storedPermits(queue, Patience(timeout)) ?? permits)
+    func available(_ queue: LockQueue, timeout: Duration?) async throws(LockError) -> Int {
+        min(permits, try await storedPermits(queue, RetryDeadline(timeout)) ?? permits)
     }
 
-    private func storedPermits(_ queue: QueueEntrance, _ retry: Patience) async throws(LockError) -> Int? {
-        try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
+    private func storedPermits(_ queue: LockQueue, _ retry: RetryDeadline) async throws(LockError) -> Int? {
+        try await retry.perform(on: queue.path) { () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
                 return former
             }
@@ -88,9 +88,9 @@ final class PermitTransition: Sendable {
     }
 
     private func reserveExcess(
-        _ stored: Int, _ queue: QueueEntrance, _ retry: Patience
+        _ stored: Int, _ queue: LockQueue, _ retry: RetryDeadline
     ) async throws(LockError) -> PermitReserve? {
-        let reserve = try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
+        let reserve = try await retry.perform(on: queue.path) { () async throws(ZooKeeperError) in
             try await PermitReserve.ensure(
                 stored - permits, of: stored, at: queue.path, acl: queue.configuration.acl, queue.client)
         }
@@ -99,12 +99,12 @@ final class PermitTransition: Sendable {
     }
 
     private func isCovered(
-        _ lease: Lease, by reserve: PermitReserve?, _ queue: QueueEntrance, _ retry: Patience
+        _ lease: Lease, by reserve: PermitReserve?, _ queue: LockQueue, _ retry: RetryDeadline
     ) async throws(LockError) -> Bool {
         guard let reserve else { return false }
         do throws(LockError) {
-            let exists = try await retry.ask(about: queue.path) { () async throws(ZooKeeperError) in
-                try await reserve.isThere(at: queue.path, queue.client)
+            let exists = try await retry.perform(on: queue.path) { () async throws(ZooKeeperError) in
+                try await reserve.exists(at: queue.path, queue.client)
             }
             return exists && lease.isHeld
         } catch {

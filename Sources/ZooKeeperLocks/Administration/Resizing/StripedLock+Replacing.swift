@@ -44,7 +44,7 @@ final class StripeTransition: Sendable {
     /// Records the layout that was found at the path during an attempt with the layout `tried`.
     ///
     /// - Returns: Whether to retry with the layout `found`.
-    func learn(_ found: StripeLayout?, after tried: StripeLayout) -> Bool {
+    func update(_ found: StripeLayout?, after tried: StripeLayout) -> Bool {
         guard let found, found != tried, layouts.contains(found) else { return false }
         stored.withLock { $0 = found }
         return true

@@ -41,11 +41,11 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
     }
 
     /// The data that Curator writes to request revocation.
-    static let curatorsMark = [UInt8]("__REVOKE__".utf8)
+    static let curatorRevokeMarker = [UInt8]("__REVOKE__".utf8)
 
     /// Parses the request in a contender's data. Returns `nil` if there is none.
-    init?(contendersData data: [UInt8]) {
-        if data == Self.curatorsMark {
+    init?(contenderData data: [UInt8]) {
+        if data == Self.curatorRevokeMarker {
             self.init()
         } else if let request = Owner(data)?.revocation {
             self = request
@@ -68,7 +68,7 @@ public struct RevocationRequest: Hashable, Sendable, Codable {
     func added(to data: [UInt8], of naming: QueueEntry.Naming) -> [UInt8]? {
         // A Curator contender has empty data if and only if it was made revocable. Contenders from kazoo and
         // go-zookeeper can also have empty data, but they never read it.
-        if data == Self.curatorsMark || data.isEmpty && naming == .curator { return Self.curatorsMark }
+        if data == Self.curatorRevokeMarker || data.isEmpty && naming == .curator { return Self.curatorRevokeMarker }
         guard Owner(data) != nil, var record = try? JSONDecoder().decode([String: JSONValue].self, from: Data(data))
         else { return nil }
         record["revocation"] = .object(
@@ -86,6 +86,6 @@ extension RevocationRequest: CustomStringConvertible {
     /// The requester and the reason, sanitized for terminals and logs.
     public var description: String {
         let requester = host.map { "by \($0)" + (pid.map { ":\($0)" } ?? "") } ?? "by an unknown client"
-        return (requester + (reason.map { ": \($0)" } ?? "")).plain
+        return (requester + (reason.map { ": \($0)" } ?? "")).sanitized
     }
 }

@@ -30,7 +30,7 @@ extension ZooKeeperClient {
         return try await withRetries(entry) { () async throws(ZooKeeperError) in
             guard let (data, stat) = try await dataIfExists(of: entry) else { return .success(false) }
             // An earlier attempt wrote the request, but its response was lost.
-            if RevocationRequest(contendersData: data) == request { return .success(true) }
+            if RevocationRequest(contenderData: data) == request { return .success(true) }
             guard let updated = request.added(to: data, of: entry.naming) else {
                 return .failure(.notRevocable(entry.lock, Holder(entry)))
             }
@@ -78,7 +78,7 @@ extension ZooKeeperClient {
     /// Waits until a contender's znode is deleted.
     ///
     /// - Returns: `true` if it was deleted within `limit`, or `false` on timeout or cancellation.
-    package func isGone(_ entry: QueueEntry, within limit: Duration) async -> Bool {
+    package func waitUntilDeleted(_ entry: QueueEntry, within limit: Duration) async -> Bool {
         let wait = Task {
             do {
                 for try await value in changes(of: entry.node) where value?.stat.czxid != entry.fencingToken.rawValue {

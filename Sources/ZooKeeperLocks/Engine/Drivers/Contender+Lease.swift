@@ -6,8 +6,8 @@ import ZooKeeper
 extension Contender: LeaseHolder {
     var contender: Contender { self }
 
-    func withTenure<R: Sendable>(_ body: (inout Tenure<LeaseEvent>) -> R) -> R {
-        state.withLock { body(&$0.tenure) }
+    func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
+        state.withLock { body(&$0.holdState) }
     }
 
     /// The instant until which the lease's session is guaranteed to be alive.
@@ -16,10 +16,10 @@ extension Contender: LeaseHolder {
         return grant.session.validUntil(confirmed: configuration.waitsForConfirmedLease)?.instant ?? grant.time.instant
     }
 
-    func lossByNow(_ stage: BodyStage?) -> LossReason? {
+    func currentLoss(_ stage: BodyStage?) -> LossReason? {
         let (loss, isReleased, session) = state.withLock { state in
-            if let stage { state.tenure.bodyStage = stage }
-            return (state.tenure.loss, state.tenure.isReleased, state.grant?.session)
+            if let stage { state.holdState.bodyStage = stage }
+            return (state.holdState.loss, state.holdState.isReleased, state.grant?.session)
         }
         if loss != nil || isReleased { return loss }
         // Check the common case first, because this method runs in inner loops and on every turn within the process.
@@ -29,7 +29,7 @@ extension Contender: LeaseHolder {
         guard ContinuousClock.now >= validUntil else { return nil }
         // Record the expiry, so that once one caller has seen it, the lease stays expired for all callers.
         endEarly(.leaseExpired)
-        return withTenure(\.loss) ?? .leaseExpired
+        return withHoldState(\.loss) ?? .leaseExpired
     }
 
     func endEarly(_ reason: LossReason) { driver.endLease(reason) }
@@ -38,7 +38,7 @@ extension Contender: LeaseHolder {
     ///
     /// The write changes nothing, so it is safe to retry. If the connection is lost before the response arrives, the
     /// write is retried on the next connection until the request timeout passes or the lease ends.
-    func prove() async -> RequestResult {
+    func verifyHeld() async -> RequestResult {
         guard let session else { return .failure(RequestFailure(.sessionExpired)) }
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         while true {
@@ -48,14 +48,14 @@ extension Contender: LeaseHolder {
                 .commit(nodes.map { .check($0, version: nil) }), deadline: min(deadline, max(validUntil, .now)))
             guard case .failure(let failure) = result else { return result }
             if failure.code == .noNode {
-                driver.missed(nodes[failure.failedOperation ?? 0])
+                driver.reportMissingNode(nodes[failure.failedOperation ?? 0])
                 // A downgrade may have replaced the writer's znode with a reader's. Wait for its response to find out.
                 if let downgrade = state.withLock(\.downgrade), await downgrade.valueUnlessCancelled() == nil {
                     return .failure(RequestFailure(.cancelled))
                 }
                 if self.nodes != nodes { continue }
             }
-            let shouldRetry = [.connectionLost, .requestTimedOut].contains(failure.code) && lossByNow(nil) == nil
+            let shouldRetry = [.connectionLost, .requestTimedOut].contains(failure.code) && currentLoss(nil) == nil
             guard shouldRetry, ContinuousClock.now < deadline else { return result }
         }
     }
@@ -82,12 +82,12 @@ extension Contender: LeaseHolder {
         }
         driver.downgrade()
         // A machine that has ended does not respond to the request, so fail it here.
-        if driver.isEnded { downgraded(.failure(RequestFailure(.noNode))) }
+        if driver.isEnded { completeDowngrade(.failure(RequestFailure(.noNode))) }
         return await promise.value()
     }
 
-    func takeAway(after limit: Duration) {
-        guard !driver.isEnded, requestRelease(), withTenure(\.bodyStage) != .over else { return }
+    func forceRelease(after limit: Duration) {
+        guard !driver.isEnded, requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
         client.configuration.logger.report(
             .error, "a holder exceeded maximumHold and did not stop; forcibly releasing the lock",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.limit": "\(limit)"])
@@ -101,8 +101,8 @@ extension Contender: LeaseHolder {
         guard configuration.awaitsRelease else { return }
         await withUnsafeContinuation { waiter in
             let isComplete = state.withLock { state in
-                if !state.isReleaseOver { state.releases.append(waiter) }
-                return state.isReleaseOver
+                if !state.isReleaseComplete { state.releaseWaiters.append(waiter) }
+                return state.isReleaseComplete
             }
             if isComplete { waiter.resume() }
         }
@@ -111,26 +111,26 @@ extension Contender: LeaseHolder {
     @discardableResult
     func requestRelease() -> Bool {
         // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
-        guard endTenure() else { return false }
+        guard markReleased() else { return false }
         driver.release()
         // Defer setting the timer. The release usually completes in the meantime, and then needs no timer.
-        session?.putOff { [self] in scheduleCleanupTimeout() }
+        session?.scheduleDeferred { [self] in scheduleCleanupTimeout() }
         return true
     }
 
     private func scheduleCleanupTimeout() {
-        guard !state.withLock(\.isReleaseOver) else { return }
-        TimerThread.shared.schedule(at: .now + Self.patience - Session.whileToPutOff) { [weak self] in
-            self?.driver.endPatience()
+        guard !state.withLock(\.isReleaseComplete) else { return }
+        TimerThread.shared.schedule(at: .now + Self.cleanupTimeout - Session.maximumDeferral) { [weak self] in
+            self?.driver.cleanupTimedOut()
         }
     }
 
     /// Resumes the callers that are waiting for the release.
-    func endRelease() {
+    func resumeReleaseWaiters() {
         let waiters = state.withLock { state in
-            state.isReleaseOver = true
-            defer { state.releases = [] }
-            return state.releases
+            state.isReleaseComplete = true
+            defer { state.releaseWaiters = [] }
+            return state.releaseWaiters
         }
         for waiter in waiters { waiter.resume() }
     }

@@ -11,12 +11,12 @@ final class Contender: Sendable {
     enum Outcome: Sendable {
         case granted(Grant)
         // Indirect because every contender reserves space for its outcome, and very few exit without the lock.
-        indirect case departed(Departed)
+        indirect case exited(ExitInfo)
     }
 
     struct Grant: Sendable {
         /// The znode with which the contender holds the lock. With several queues, this is the znode in the first one.
-        var own: QueueMachine.Own
+        var own: QueueMachine.OwnNode
         /// The znodes in the other queues.
         var others: [NodePath] = []
         /// Changes when a writer is downgraded to a reader.
@@ -27,8 +27,8 @@ final class Contender: Sendable {
     }
 
     /// The reason why a contender exited without the lock, and the path that the reason applies to.
-    struct Departed: Sendable {
-        var reason: QueueMachine.Departure
+    struct ExitInfo: Sendable {
+        var reason: QueueMachine.ExitReason
         var ahead: QueueView.Ahead?
         var path: NodePath
     }
@@ -39,24 +39,24 @@ final class Contender: Sendable {
         /// Ends the wait when the timeout expires.
         var timer: TimerThread.ID?
         var outcome: Outcome?
-        var tenure = Tenure<LeaseEvent>()
+        var holdState = HoldState<LeaseEvent>()
         var downgrade: Promise<Result<Void, RequestFailure>>?
         /// The callers that are waiting for the release.
-        var releases: [UnsafeContinuation<Void, Never>] = []
+        var releaseWaiters: [UnsafeContinuation<Void, Never>] = []
         /// Whether callers of `release()` can stop waiting.
-        var isReleaseOver = false
+        var isReleaseComplete = false
 
         var grant: Grant? { if case .granted(let grant) = outcome { grant } else { nil } }
     }
 
     /// A notification from a shared contender to the tasks of the process that share it.
     enum Report: Sendable {
-        case concluded(Outcome)
-        case happened(LeaseEvent)
-        case clientShutsDown
+        case waitFinished(Outcome)
+        case leaseEvent(LeaseEvent)
+        case clientShuttingDown
     }
 
-    let entrance: QueueEntrance
+    let lockQueue: LockQueue
     let driver: any ContenderDriver
     private let onlyIfAvailable: Bool
     /// Whether the contender keeps waiting during a graceful shutdown.
@@ -66,23 +66,23 @@ final class Contender: Sendable {
     let state = Locked(State())
 
     init(
-        _ lockQueue: QueueEntrance, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
+        _ lockQueue: LockQueue, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
         onReport: (@Sendable (Report) -> Void)? = nil
     ) {
-        self.entrance = lockQueue
+        self.lockQueue = lockQueue
         self.driver = driver
         self.onlyIfAvailable = onlyIfAvailable
         self.outlastsDraining = outlastsDraining
         self.onReport = onReport
-        driver.serve(self)
+        driver.attach(self)
     }
 
     /// How long a caller that stops waiting or releases the lock waits for the cleanup while the client is connected.
-    static let patience = Duration.seconds(1)
+    static let cleanupTimeout = Duration.seconds(1)
 
-    var client: ZooKeeperClient { entrance.client }
-    var path: NodePath { entrance.path }
-    var configuration: QueueConfiguration { entrance.configuration }
+    var client: ZooKeeperClient { lockQueue.client }
+    var path: NodePath { lockQueue.path }
+    var configuration: QueueConfiguration { lockQueue.configuration }
 
     // MARK: Wait
 
@@ -104,7 +104,7 @@ final class Contender: Sendable {
 
     private func scheduleTimeout(after limit: Duration) {
         let timer = TimerThread.shared.schedule(at: .now + limit.bounded) { [weak self] in
-            self?.giveUp(.timedOut)
+            self?.abandonWait(.timedOut)
         }
         let hasOutcome = state.withLock { state in
             state.timer = timer
@@ -113,22 +113,22 @@ final class Contender: Sendable {
         if hasOutcome { TimerThread.shared.cancel(timer) }
     }
 
-    func giveUp(_ reason: QueueMachine.Departure) {
-        driver.giveUp(reason)
-        TimerThread.shared.schedule(at: .now + Self.patience) { [weak self] in self?.driver.endPatience() }
+    func abandonWait(_ reason: QueueMachine.ExitReason) {
+        driver.abandonWait(reason)
+        TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in self?.driver.cleanupTimedOut() }
     }
 
     /// Ends the wait or the lease, depending on the stage of the client's shutdown.
-    func clientShutsDown(_ stage: ShutdownStage) {
-        if stage == .closing || !outlastsDraining { giveUp(.shuttingDown) }
-        onReport?(.clientShutsDown)
+    func handleClientShutdown(_ stage: ShutdownStage) {
+        if stage == .closing || !outlastsDraining { abandonWait(.shuttingDown) }
+        onReport?(.clientShuttingDown)
         if stage == .closing { driver.endLease(.clientClosed) }
     }
 
     /// Records the outcome of the wait. Later outcomes are ignored.
     ///
     /// - Returns: The task that is waiting for the outcome. The driver resumes it once the machine is idle.
-    func conclude(_ outcome: Outcome) -> UnsafeContinuation<Void, Never>? {
+    func finishWait(_ outcome: Outcome) -> UnsafeContinuation<Void, Never>? {
         let (isFirst, waiter, timer) = state.withLock {
             state -> (Bool, UnsafeContinuation<Void, Never>?, TimerThread.ID?) in
             guard state.outcome == nil else { return (false, nil, nil) }
@@ -139,7 +139,7 @@ final class Contender: Sendable {
         guard isFirst else { return nil }
         if let timer { TimerThread.shared.cancel(timer) }
         if let onReport {
-            onReport(.concluded(outcome))
+            onReport(.waitFinished(outcome))
         } else if case .granted = outcome, let limit = configuration.maximumHold {
             // Measure the hold from the grant rather than from when the task resumes, because that task may itself be
             // stuck.
@@ -157,36 +157,36 @@ final class Contender: Sendable {
     }
 
     /// The reason why the contender exited without the lock, or `nil` if it has not done so.
-    var departed: Departed? {
-        if case .departed(let departed) = state.withLock({ $0.outcome }) { departed } else { nil }
+    var exitInfo: ExitInfo? {
+        if case .exited(let departed) = state.withLock({ $0.outcome }) { departed } else { nil }
     }
 
     /// Returns the error for a wait that did not acquire the lock.
     @inline(never) func error() async -> LockError {
-        guard let departed else { return .cancelled(path) }
-        let path = departed.path
-        switch departed.reason {
+        guard let exitInfo else { return .cancelled(path) }
+        let path = exitInfo.path
+        switch exitInfo.reason {
         case .cancelled:
             return .cancelled(path)
         case .failed(let failure, let operation):
             return .session(failure.error(operation: operation, path: path))
-        case .disagrees(let found):
-            return .permitsDisagree(path, expected: entrance.policy.permits ?? 0, found: found)
-        case .stripesDisagree(let expected, let found):
+        case .permitCountMismatch(let found):
+            return .permitsDisagree(path, expected: lockQueue.policy.permits ?? 0, found: found)
+        case .stripeLayoutMismatch(let expected, let found):
             return .stripesDisagree(path, expected: expected, found: found)
-        case .neverGranted(let reason):
-            return entrance.error(reason)
+        case .unsatisfiable(let reason):
+            return lockQueue.error(reason)
         case .timedOut where onlyIfAvailable:
-            return entrance.noAnswer(on: path)
+            return lockQueue.noResponseError(on: path)
         case .timedOut, .unavailable, .released:
-            let holder = onlyIfAvailable ? nil : await holder(departed.ahead, path)
-            return .timedOut(path, ahead: departed.ahead?.count, holder: holder)
+            let holder = onlyIfAvailable ? nil : await fetchHolder(exitInfo.ahead, in: path)
+            return .timedOut(path, ahead: exitInfo.ahead?.count, holder: holder)
         }
     }
 
     /// Returns the contender at the head of the queue. Allows only half a second to read its owner record, because the
     /// caller's timeout has already expired.
-    func holder(_ ahead: QueueView.Ahead?, _ path: NodePath) async -> Holder? {
+    func fetchHolder(_ ahead: QueueView.Ahead?, in path: NodePath) async -> Holder? {
         guard let ahead, ahead.count > 0 else { return nil }
         let head = path.appending(unchecked: ahead.head)
         return Holder(node: head, owner: await client.data(of: head, within: .milliseconds(500)).flatMap(Owner.init))
@@ -194,13 +194,13 @@ final class Contender: Sendable {
 
     // MARK: Driver callbacks
 
-    func happened(_ event: LeaseEvent) {
-        tell(event)
-        onReport?(.happened(event))
+    func handleLeaseEvent(_ event: LeaseEvent) {
+        notify(event)
+        onReport?(.leaseEvent(event))
     }
 
     /// - Parameter result: The reader's znode that replaced the writer's, or the reason why the downgrade failed.
-    func downgraded(_ result: Result<QueueMachine.Own, RequestFailure>) {
+    func completeDowngrade(_ result: Result<QueueMachine.OwnNode, RequestFailure>) {
         let promise = state.withLock { state in
             if case .success(let own) = result, var grant = state.grant {
                 (grant.own, grant.claim) = (own, .read)

@@ -8,16 +8,16 @@ protocol ContenderDriver: AnyObject, Sendable {
     var paths: [NodePath] { get }
 
     /// Sets the contender that the driver works for.
-    func serve(_ contender: Contender)
+    func attach(_ contender: Contender)
 
     /// Enters the queue in the client's current session, or in the next session if there is no current one.
     func enterQueue()
 
     /// Leaves the queue, unless the lock is held.
-    func giveUp(_ reason: QueueMachine.Departure)
+    func abandonWait(_ reason: QueueMachine.ExitReason)
 
     /// Resumes callers that have stopped waiting or released the lock, although the cleanup is still in progress.
-    func endPatience()
+    func cleanupTimedOut()
 
     func release()
 
@@ -25,20 +25,20 @@ protocol ContenderDriver: AnyObject, Sendable {
     func endLease(_ reason: LossReason)
 
     /// Reports that one of the znodes with which the lock is held no longer exists.
-    func missed(_ node: NodePath)
+    func reportMissingNode(_ node: NodePath)
 
     /// Downgrades the writer that holds the lock to a reader.
     func downgrade()
 
     /// Runs `body` when the machine is idle. If it is busy, `body` runs later on the thread that is processing its
     /// events.
-    func whenAtRest(_ body: @escaping @Sendable () -> Void)
+    func whenIdle(_ body: @escaping @Sendable () -> Void)
 
     /// Whether the contender has left every queue.
     var isEnded: Bool { get }
 
     /// The number of contenders ahead and the head of the queue, as of the latest listing; `nil` before the first one.
-    var lastLook: QueueView.Ahead? { get }
+    var lastKnownPosition: QueueView.Ahead? { get }
 
     /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }

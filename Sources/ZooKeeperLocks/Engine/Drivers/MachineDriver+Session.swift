@@ -22,7 +22,7 @@ extension MachineDriver {
         let entry = SessionEntry(self, session)
         let (previous, previousObserver) = withCore { core in
             defer {
-                (core.entry, core.observer, core.earlyNews) = (entry, nil, [])
+                (core.entry, core.observer, core.bufferedEvents) = (entry, nil, [])
                 (core.watches, core.listWatches) = (InlineBag(), [:])
             }
             return (core.entry, core.observer)
@@ -34,9 +34,10 @@ extension MachineDriver {
             return core.entry === entry
         }
         guard isCurrent else { return session.removeObserver(observer) }
-        let uuid = entrance.policy.naming.identifier(RandomUUID.next())
+        let uuid = lockQueue.policy.naming.identifier(RandomUUID.next())
         post(
-            .enter(uuid: uuid, isConnected: link == .connected, isVacant: countsOnVacancy(session)), of: entry)
+            .enter(uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: session)),
+            of: entry)
         // The session may have ended before the observer was registered.
         if case .ended(let code) = link { post(.sessionEnded(code), of: entry) }
         while let event = nextBufferedEvent(of: entry) { deliver(event, of: entry) }
@@ -44,11 +45,13 @@ extension MachineDriver {
 
     /// Returns an orphaned znode that would block this contender. An earlier contender left it when its delete failed.
     private func blockingOrphan(in session: Session) -> (path: NodePath, name: String)? {
-        let (orphans, policy) = (session.remains, entrance.policy)
+        let (orphans, policy) = (session.orphanedNodes, lockQueue.policy)
         guard !orphans.isEmpty else { return nil }
         for path in paths {
             let contenders = (orphans[path] ?? []).compactMap { ContenderName($0) }
-            let first = contenders.first { policy.isInTheWay($0, entrance.configuration.rules) }
+            let first = contenders.first {
+                policy.isBlocked(by: $0, injectedBugs: lockQueue.configuration.injectedBugs)
+            }
             guard let first else { continue }
             if let permits = policy.permits, case .permits(let count) = policy.claim {
                 // The remaining permits may be enough for this request.
@@ -64,13 +67,13 @@ extension MachineDriver {
         let node = path.appending(unchecked: name)
         session.submit(.delete(node, version: nil), deadline: deadline) { [self] deleted in
             guard case .failure(let failure) = deleted, failure.code == .notAuthorized else {
-                if deleted.isRemoval { session.hasRemoved(name, at: path) }
+                if deleted.isRemoval { session.removeOrphanedNode(name, at: path) }
                 return enterQueue()
             }
             // The server checks the permission first, so the znode may already have been deleted.
             session.submit(.exists(node, watch: nil), deadline: deadline) { [self] found in
                 switch found {
-                case .failure(let failure) where failure.code == .noNode: session.hasRemoved(name, at: path)
+                case .failure(let failure) where failure.code == .noNode: session.removeOrphanedNode(name, at: path)
                 case .failure(let failure) where failure.code != .notAuthorized: break
                 case .success, .failure: return post(.giveUp(.failed(.blockedByOrphan(at: path), operation: "acquire")))
                 }
@@ -83,11 +86,11 @@ extension MachineDriver {
     /// later events go directly to the machine.
     private func nextBufferedEvent(of entry: Entry) -> Session.Event? {
         withCore { core in
-            guard core.entry === entry, let event = core.earlyNews?.first else {
-                if core.entry === entry { core.earlyNews = nil }
+            guard core.entry === entry, let event = core.bufferedEvents?.first else {
+                if core.entry === entry { core.bufferedEvents = nil }
                 return nil
             }
-            core.earlyNews?.removeFirst()
+            core.bufferedEvents?.removeFirst()
             return event
         }
     }
@@ -96,8 +99,8 @@ extension MachineDriver {
         let isEarly = withCore { core in
             // Deliver a shutdown before the contender enters the queue, or it could be granted the lock immediately.
             if case .shuttingDown = event { return false }
-            guard core.entry === entry, core.earlyNews != nil else { return false }
-            core.earlyNews?.append(event)
+            guard core.entry === entry, core.bufferedEvents != nil else { return false }
+            core.bufferedEvents?.append(event)
             return true
         }
         if !isEarly { deliver(event, of: entry) }
@@ -107,35 +110,35 @@ extension MachineDriver {
         switch event {
         case .connected:
             post(.connected, of: entry)
-            withCore(\.contender)?.happened(.restored)
+            withCore(\.contender)?.handleLeaseEvent(.restored)
         case .suspended:
             post(.suspended, of: entry)
-            withCore(\.contender)?.happened(.suspended)
-        case .shuttingDown(let stage): withCore(\.contender)?.clientShutsDown(stage)
+            withCore(\.contender)?.handleLeaseEvent(.suspended)
+        case .shuttingDown(let stage): withCore(\.contender)?.handleClientShutdown(stage)
         case .ended(let code): post(.sessionEnded(code), of: entry)
         }
     }
 
     /// Stores a watch so that it can be removed when the contender ends. If the entry is no longer current, removes the
     /// watch immediately and returns `false`.
-    func keep(_ watch: WatchID, of entry: Entry) -> Bool {
+    func trackWatch(_ watch: WatchID, of entry: Entry) -> Bool {
         let isCurrent = withCore { core in
             if core.entry === entry { core.watches.add(watch) }
             return core.entry === entry
         }
-        if !isCurrent { entry.session.forgetWatch(watch) }
+        if !isCurrent { entry.session.unsubscribe(from: watch) }
         return isCurrent
     }
 
     /// Like `trackWatch(_:of:)`, but for a watch on a queue's children. Also removes the previous watch on that queue,
     /// because the new listing shows every change that it would have reported. Otherwise, one watch would accumulate
     /// for each contender that joins or leaves.
-    func keepListWatch(_ watch: WatchID, ofQueue queue: Int, of entry: Entry) -> Bool {
+    func trackListWatch(_ watch: WatchID, ofQueue queue: Int, of entry: Entry) -> Bool {
         let (isCurrent, previous) = withCore { core -> (Bool, WatchID?) in
             guard core.entry === entry else { return (false, nil) }
             return (true, core.listWatches.updateValue(watch, forKey: queue))
         }
-        if let unwanted = isCurrent ? previous : watch { entry.session.forgetWatch(unwanted) }
+        if let unwanted = isCurrent ? previous : watch { entry.session.unsubscribe(from: unwanted) }
         return isCurrent
     }
 
@@ -151,13 +154,13 @@ extension MachineDriver {
             )
         }
         if let sessionWait { client.stopWaitingForSession(sessionWait) }
-        if entrance.policy.claim == .write { contender?.downgraded(.failure(RequestFailure(.noNode))) }
-        contender?.endRelease()
+        if lockQueue.policy.claim == .write { contender?.completeDowngrade(.failure(RequestFailure(.noNode))) }
+        contender?.resumeReleaseWaiters()
         // Remove the watches so that they do not accumulate. A predecessor's znode can exist for a long time while many
         // contenders join and leave behind it.
         guard let session = entry?.session else { return }
-        watches.forEach { session.forgetWatch($0) }
-        for watch in listWatches { session.forgetWatch(watch) }
+        watches.forEach { session.unsubscribe(from: $0) }
+        for watch in listWatches { session.unsubscribe(from: watch) }
         if let observer { session.removeObserver(observer) }
     }
 }

@@ -13,17 +13,17 @@ extension MachineDriver {
     ) {
         entry.session.list(path, within: client.configuration.requestTimeout, joining: joining) {
             let listing = $0.map { $0.read { QueueListing($0) } }
-            entry.post(event(listing.mapError { $0.lacking("read", on: path) }))
+            entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
         }
     }
 
     /// Lists a queue and watches its children.
-    func listAndWatch(_ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    func listAndWatch(_ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         let path = path(ofQueue: queue)
         do {
             let watch = try entry.session.reserveWatch(
                 on: path, child: QueueMachine.allChildren, by: .children, handler: watchHandler(in: queue, entry))
-            guard keepListWatch(watch, ofQueue: queue, of: entry) else { return }
+            guard trackListWatch(watch, ofQueue: queue, of: entry) else { return }
             let request = queueRequest.request(on: path, .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
                 entry.post(.inQueue(queue, queueRequest.event(result.map { .init($0, in: entry.session.id) })))
@@ -37,27 +37,27 @@ extension MachineDriver {
     ///
     /// A holder defers the watch on its own znode. Most locks are held only briefly, and without contention this watch
     /// would be one of only three requests per acquire and release.
-    func watch(_ name: String, _ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    func watch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
-        entry.session.putOff { [weak self] in
+        entry.session.scheduleDeferred { [weak self] in
             guard let self, defersWatch(on: name) else { return }
             setWatch(on: name, queueRequest, in: queue, entry)
         }
     }
 
-    private func setWatch(on name: String, _ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    private func setWatch(on name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         do {
             let isOwn = owns(name)
             let (watch, progress) = try reserveWatch(on: name, in: queue, isOwn: isOwn, entry)
-            guard keep(watch, of: entry) else { return }
+            guard trackWatch(watch, of: entry) else { return }
             // The result must precede any event for the same znode that another thread has queued in the meantime.
-            if progress == .set { return putFirst(.inQueue(queue, queueRequest.event(.success(.done))), of: entry) }
-            guard progress == .unasked else { return }
+            if progress == .set { return prependEvent(.inQueue(queue, queueRequest.event(.success(.done))), of: entry) }
+            guard progress == .needsRequest else { return }
             let request = queueRequest.request(on: path(ofQueue: queue), .init(acl: configuration.acl), watch: watch)
             entry.session.submit(request, deadline: deadline) { result in
                 // Only data written after the znode was created can contain a revocation request.
                 if isOwn, case .success(.data(let data, let stat)) = result, stat.version > 0,
-                    let request = RevocationRequest(contendersData: data)
+                    let request = RevocationRequest(contenderData: data)
                 {
                     entry.post(.inQueue(queue, .revocationRequested(name, request)))
                 }
@@ -76,7 +76,7 @@ extension MachineDriver {
     ) throws(RequestFailure) -> (id: WatchID, progress: Session.WatchProgress) {
         let (path, handler) = (path(ofQueue: queue), watchHandler(in: queue, entry))
         if isOwn {
-            return (try entry.session.reserveWatch(on: path, child: name, by: .get, handler: handler), .unasked)
+            return (try entry.session.reserveWatch(on: path, child: name, by: .get, handler: handler), .needsRequest)
         }
         return try entry.session.joinWatch(on: path, child: name, handler: handler) {
             entry.post(.inQueue(queue, .watched(name, $0)))
@@ -91,7 +91,7 @@ extension MachineDriver {
 }
 
 extension SessionEntry {
-    fileprivate func watchEnded(_ result: Result<Session.WatchNews, RequestFailure>, in queue: Int) {
+    fileprivate func watchEnded(_ result: Result<Session.WatchNotification, RequestFailure>, in queue: Int) {
         // The end of a session is reported separately.
         if case .success(let notification) = result {
             post(.inQueue(queue, .changed(notification.name, notification.kind)))

@@ -7,10 +7,10 @@ protocol ContenderMachine: Sendable {
     associatedtype Event: ContenderEvent
     associatedtype Action: Sendable
     /// The ongoing services that the machine requires from its session, in addition to responses.
-    associatedtype Needs: SessionNeeds
+    associatedtype Subscriptions: SessionSubscriptions
 
     var isEnded: Bool { get }
-    var needs: Needs { get }
+    var subscriptions: Subscriptions { get }
 
     /// - Parameter leaseIsValid: Whether the session's lease has enough time left for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool) -> [Action]
@@ -18,19 +18,19 @@ protocol ContenderMachine: Sendable {
 
 /// The events that every machine handles.
 protocol ContenderEvent: Sendable {
-    static func enter(uuid: String, isConnected: Bool, isVacant: Bool) -> Self
+    static func enter(uuid: String, isConnected: Bool, expectsEmptyQueue: Bool) -> Self
     static var connected: Self { get }
     static var suspended: Self { get }
     static func sessionEnded(_ code: ZooKeeperError.Code) -> Self
-    static func giveUp(_ reason: QueueMachine.Departure) -> Self
-    static var patienceEnded: Self { get }
+    static func giveUp(_ reason: QueueMachine.ExitReason) -> Self
+    static var cleanupTimedOut: Self { get }
     static var release: Self { get }
     static func leaseEnded(_ reason: LossReason) -> Self
     /// Wraps an event for the queue with the given index.
     static func inQueue(_ queue: Int, _ event: QueueMachine.Event) -> Self
 }
 
-protocol SessionNeeds: Equatable, Sendable {
+protocol SessionSubscriptions: Equatable, Sendable {
     static var none: Self { get }
 }
 
@@ -42,10 +42,10 @@ protocol SessionNeeds: Equatable, Sendable {
 protocol MachineDriver: ContenderDriver {
     associatedtype Machine: ContenderMachine
     /// The driver's own state, which the machine does not see.
-    associatedtype Notes: Sendable
+    associatedtype DriverState: Sendable
     typealias Entry = SessionEntry<Self>
 
-    var entrance: QueueEntrance { get }
+    var lockQueue: LockQueue { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
 
@@ -58,10 +58,11 @@ protocol MachineDriver: ContenderDriver {
     func defersWatch(on name: String) -> Bool
 
     /// Returns whether the queue is expected to have no other contenders.
-    func countsOnVacancy(_ session: Session) -> Bool
+    func expectsEmptyQueue(in session: Session) -> Bool
 
     /// Replaces the machine's `old` subscriptions in the session with new ones. Only one thread calls this at a time.
-    func meet(_ subscriptions: Machine.Needs, insteadOf old: Machine.Needs, of entry: Entry)
+    func updateSubscriptions(
+        _ subscriptions: Machine.Subscriptions, replacing old: Machine.Subscriptions, of entry: Entry)
 
     /// - Parameter entry: The current entry; `nil` before the contender first enters the queue.
     func perform(_ action: Machine.Action, of entry: Entry?)
@@ -69,14 +70,14 @@ protocol MachineDriver: ContenderDriver {
 
 struct DriverCore<Driver: MachineDriver>: Sendable {
     var machine: Driver.Machine
-    var notes: Driver.Notes
+    var driverState: Driver.DriverState
     /// Set until the machine has ended.
     var contender: Contender?
     /// The latest entry; `nil` before the contender first enters the queue and after it has left.
     var entry: SessionEntry<Driver>?
     /// The session events that arrived before the machine knew of the entry; `nil` once events go directly to the
     /// machine.
-    var earlyNews: [Session.Event]?
+    var bufferedEvents: [Session.Event]?
     var observer: Session.ObserverID?
     /// The contender's registration for the next session, if the client had no session.
     var sessionWait: ZooKeeperClient.SessionWait?
@@ -86,18 +87,18 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// The latest watch on each queue's children, keyed by the index of the queue.
     var listWatches: [Int: WatchID] = [:]
     /// The subscriptions that the machine requires, and those that are currently active in the session.
-    var needs = Driver.Machine.Needs.none
-    var metNeeds = Driver.Machine.Needs.none
+    var subscriptions = Driver.Machine.Subscriptions.none
+    var activeSubscriptions = Driver.Machine.Subscriptions.none
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
-    var hasConcluded = false
+    var hasFinishedWait = false
     var inbox: [(event: Driver.Machine.Event, entry: SessionEntry<Driver>?)] = []
     /// The task to resume when the machine becomes idle.
     var taskToResume: UnsafeContinuation<Void, Never>?
-    var afterwards: [@Sendable () -> Void] = []
+    var idleHandlers: [@Sendable () -> Void] = []
 
-    init(_ machine: Driver.Machine, _ driverState: Driver.Notes) {
-        (self.machine, self.notes) = (machine, driverState)
+    init(_ machine: Driver.Machine, _ driverState: Driver.DriverState) {
+        (self.machine, self.driverState) = (machine, driverState)
     }
 }
 
@@ -114,8 +115,8 @@ private enum SubscriptionChange {
 }
 
 extension MachineDriver {
-    var client: ZooKeeperClient { entrance.client }
-    var configuration: QueueConfiguration { entrance.configuration }
+    var client: ZooKeeperClient { lockQueue.client }
+    var configuration: QueueConfiguration { lockQueue.configuration }
     /// The deadline for a request that is sent now.
     var deadline: ContinuousClock.Instant { .now + client.configuration.requestTimeout }
 
@@ -145,7 +146,7 @@ extension MachineDriver {
                     // Free the buffer, which would waste memory in each of thousands of waiting contenders.
                     core.inbox = []
                     swap(&taskToResume, &core.taskToResume)
-                    swap(&idleHandlers, &core.afterwards)
+                    swap(&idleHandlers, &core.idleHandlers)
                     return nil
                 }
                 let (event, entry) = core.inbox.removeFirst()
@@ -162,14 +163,14 @@ extension MachineDriver {
         // While a session is ending, another thread may already have entered the queue in the next session. Ignore late
         // responses from the old one.
         guard entry == nil || entry === core.entry else { return Work(actions: []) }
-        let validity = core.hasConcluded ? nil : core.entry?.session.standing
+        let validity = core.hasFinishedWait ? nil : core.entry?.session.leaseValidity
         let isValid = validity?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
         var work = Work(actions: core.machine.handle(event, leaseIsValid: isValid), entry: core.entry)
         guard core.entry != nil else { return work }
-        let subscriptions = core.machine.needs
-        if subscriptions != core.needs {
+        let subscriptions = core.machine.subscriptions
+        if subscriptions != core.subscriptions {
             work.change = subscriptions == .none ? .cleared : .updated
-            core.needs = subscriptions
+            core.subscriptions = subscriptions
         }
         return work
     }
@@ -179,7 +180,7 @@ extension MachineDriver {
         // after the actions, so that clearing does not delay the next contender.
         if work.change == .updated { syncSubscriptions(of: work.entry) }
         if work.actions.count > 1, let session = work.entry?.session {
-            session.gather { for action in work.actions { perform(action, of: work.entry) } }
+            session.batchRequests { for action in work.actions { perform(action, of: work.entry) } }
         } else {
             for action in work.actions { perform(action, of: work.entry) }
         }
@@ -189,15 +190,15 @@ extension MachineDriver {
     private func syncSubscriptions(of entry: Entry?) {
         guard let entry else { return }
         let (subscriptions, old) = withCore { core in
-            defer { core.metNeeds = core.needs }
-            return (core.needs, core.metNeeds)
+            defer { core.activeSubscriptions = core.subscriptions }
+            return (core.subscriptions, core.activeSubscriptions)
         }
-        meet(subscriptions, insteadOf: old, of: entry)
+        updateSubscriptions(subscriptions, replacing: old, of: entry)
     }
 
     /// Queues an event ahead of those from other threads, which may report later changes. Only the thread that is
     /// currently processing the machine's events may call this method.
-    func putFirst(_ event: Machine.Event, of entry: Entry) {
+    func prependEvent(_ event: Machine.Event, of entry: Entry) {
         withCore { $0.inbox.insert((event, entry), at: 0) }
     }
 }
@@ -206,17 +207,17 @@ extension MachineDriver {
 
 extension MachineDriver {
     /// Reports the outcome of the wait to the contender.
-    func conclude(_ outcome: Contender.Outcome) {
-        let waiter = withCore(\.contender)?.conclude(outcome)
+    func finishWait(_ outcome: Contender.Outcome) {
+        let waiter = withCore(\.contender)?.finishWait(outcome)
         withCore { core in
-            core.hasConcluded = true
+            core.hasFinishedWait = true
             core.taskToResume = waiter ?? core.taskToResume
         }
     }
 
-    func depart(_ reason: QueueMachine.Departure, _ ahead: QueueView.Ahead?, _ path: NodePath) {
-        conclude(.departed(.init(reason: reason, ahead: ahead, path: path)))
-        withCore(\.contender)?.endRelease()
+    func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
+        finishWait(.exited(.init(reason: reason, ahead: ahead, path: path)))
+        withCore(\.contender)?.resumeReleaseWaiters()
     }
 
     func pause(_ pause: QueueMachine.Pause, of entry: Entry?, _ event: Machine.Event) {
@@ -224,13 +225,13 @@ extension MachineDriver {
         let length: Duration =
             switch pause {
             case .backOff(let attempt): min(.seconds(1), .milliseconds(10) * (1 << min(attempt, 7)))
-            case .untilStragglersAreGone: timeout / 3
-            case .untilNextProof: timeout / 12
+            case .untilStaleRequestsExpire: timeout / 3
+            case .untilNextQuorumWrite: timeout / 12
             }
         TimerThread.shared.schedule(at: .now + length) { [self] in post(event, of: entry) }
     }
 
-    func position(_ own: QueueMachine.Own, _ view: QueueView, in path: NodePath) -> QueuePosition {
+    func position(_ own: QueueMachine.OwnNode, _ view: QueueView, in path: NodePath) -> QueuePosition {
         QueuePosition(
             node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
             ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) })
@@ -252,7 +253,7 @@ extension MachineDriver {
                     case .success: handler(.success(initialData))
                     case .failure(let failure) where failure.code == .badVersion:
                         read(path, orWrite: initialData, in: session, handler: handler)
-                    case .failure(let failure): handler(.failure(failure.lacking("write", on: path)))
+                    case .failure(let failure): handler(.failure(failure.requiringPermission("write", on: path)))
                     }
                 }
             case .success: handler(.failure(.unexpectedReply))
@@ -261,8 +262,8 @@ extension MachineDriver {
         }
     }
 
-    func reportLeftBehind(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
-        if failure.code == .notAuthorized { entry?.session.leaveBehind(name, at: path) }
+    func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
+        if failure.code == .notAuthorized { entry?.session.addOrphanedNode(name, at: path) }
         client.configuration.logger.report(
             .error, "could not delete a contender's znode; it remains until the session ends",
             metadata: [
@@ -275,16 +276,16 @@ extension MachineDriver {
 // MARK: Called by the contender
 
 extension MachineDriver {
-    func serve(_ contender: Contender) { withCore { $0.contender = contender } }
-    func giveUp(_ reason: QueueMachine.Departure) { post(.giveUp(reason)) }
-    func endPatience() { post(.patienceEnded) }
+    func attach(_ contender: Contender) { withCore { $0.contender = contender } }
+    func abandonWait(_ reason: QueueMachine.ExitReason) { post(.giveUp(reason)) }
+    func cleanupTimedOut() { post(.cleanupTimedOut) }
     func release() { post(.release) }
     func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }
     var isEnded: Bool { withCore { $0.machine.isEnded } }
 
-    func whenAtRest(_ body: @escaping @Sendable () -> Void) {
+    func whenIdle(_ body: @escaping @Sendable () -> Void) {
         let isBusy = withCore { core in
-            if core.isBusy { core.afterwards.append(body) }
+            if core.isBusy { core.idleHandlers.append(body) }
             return core.isBusy
         }
         if !isBusy { body() }

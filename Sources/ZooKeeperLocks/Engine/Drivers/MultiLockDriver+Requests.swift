@@ -3,9 +3,9 @@ import ZooKeeper
 /// Sends the machine's requests to the server and posts the responses. ``MultiLockMachine/MultiQueueRequest`` defines each
 /// ZooKeeper request, and this extension handles the operations that need more than a single request.
 extension MultiLockDriver {
-    var writing: QueueMachine.Writing { .init(acl: configuration.acl) }
+    var nodeContents: QueueMachine.NodeContents { .init(acl: configuration.acl) }
 
-    func ask(_ action: MultiLockMachine.Action, _ entry: Entry) {
+    func send(_ action: MultiLockMachine.Action, _ entry: Entry) {
         switch action {
         case .create(let uuid): create(uuid, entry)
         case .list(let step):
@@ -13,29 +13,29 @@ extension MultiLockDriver {
             for (queue, path) in paths.enumerated() {
                 list(path, entry) { .listed(step: step, queue: queue, $0) }
             }
-        case .look(let step):
+        case .readLayout(let step):
             guard let stripes else { return }
             read(stripes.path, orWrite: stripes.layout.data, in: entry.session) {
-                entry.post(.looked(step: step, $0.map { StripeLayout($0) }))
+                entry.post(.layoutRead(step: step, $0.map { StripeLayout($0) }))
             }
-        case .makeParents(let step): createParents(step, entry)
-        case .identify(let node, let step): submit(.identify(node, step: step), entry)
+        case .createParents(let step): createParents(step, entry)
+        case .readCzxid(let node, let step): submit(.readCzxid(node, step: step), entry)
         case .flush(let step): submit(.flush(step: step), entry)
-        case .prove(let nodes, let step): verify(nodes, step, entry)
+        case .verify(let nodes, let step): verify(nodes, step, entry)
         case .removeAll(let nodes, let recording, let first): removeAll(nodes, recording, first, entry)
         case .remove(let node): submit(.remove(node), entry)
         case .inQueue(let queue, let action):
-            if let queueRequest = QueueMachine.Question(action) { ask(queueRequest, in: queue, entry) }
-        case .pause, .grant, .lose, .tellRevocation, .depart, .awaitSession, .leaveBehind, .end: break
+            if let queueRequest = QueueMachine.QueueRequest(action) { send(queueRequest, in: queue, entry) }
+        case .pause, .grant, .lose, .notifyRevocation, .reportExit, .awaitSession, .reportOrphan, .end: break
         }
     }
 
-    private func request(_ queueRequest: MultiLockMachine.Question) -> Request {
-        queueRequest.request(on: paths, entrance.policy, writing)
+    private func request(_ queueRequest: MultiLockMachine.MultiQueueRequest) -> Request {
+        queueRequest.request(on: paths, lockQueue.policy, nodeContents)
     }
 
     /// Sends a request and posts its response.
-    private func submit(_ queueRequest: MultiLockMachine.Question, _ entry: Entry) {
+    private func submit(_ queueRequest: MultiLockMachine.MultiQueueRequest, _ entry: Entry) {
         let count = paths.count
         entry.session.submit(request(queueRequest), deadline: deadline) {
             entry.post(queueRequest.event($0, in: entry.session.id, count: count))
@@ -47,10 +47,12 @@ extension MultiLockDriver {
             position(node).map { (path: paths[node.queue], last: $0.last) }
         }
         let (session, deadline) = (entry.session, deadline)
-        for position in positions { session.isLeaving(position.last, at: position.path) }
+        for position in positions { session.recordDeleteSent(sequence: position.last, in: position.path) }
         session.submit(request(.removeAll(nodes, recording: recording)), deadline: deadline) { result in
             if case .success = result {
-                for position in positions { session.hasLeft(position.last, at: position.path, deadline: deadline) }
+                for position in positions {
+                    session.recordDelete(sequence: position.last, in: position.path, deadline: deadline)
+                }
             }
             entry.post(.removedAll(result.map { _ in }))
         }
@@ -59,10 +61,11 @@ extension MultiLockDriver {
     /// - Parameter nodes: The znodes whose existence has not been verified yet.
     private func verify(_ nodes: [Node], _ step: Int, _ entry: Entry) {
         // If the client cannot read any of the znodes, another write at least shows that the session is alive.
-        let queueRequest: MultiLockMachine.Question = nodes.isEmpty ? .flush(step: step) : .prove(nodes, step: step)
+        let queueRequest: MultiLockMachine.MultiQueueRequest =
+            nodes.isEmpty ? .flush(step: step) : .verify(nodes, step: step)
         entry.session.submit(request(queueRequest), deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
-                return entry.post(.proved(step: step, result.map { _ in }))
+                return entry.post(.verified(step: step, result.map { _ in }))
             }
             // The denied znode exists, because the server looks a znode up before it checks the ACL. The znodes before
             // it in the transaction exist too.
@@ -71,17 +74,17 @@ extension MultiLockDriver {
     }
 
     private func create(_ uuid: String, _ entry: Entry) {
-        let queueRequest = MultiLockMachine.Question.create(uuid: uuid)
-        var contents = writing
+        let queueRequest = MultiLockMachine.MultiQueueRequest.create(uuid: uuid)
+        var contents = nodeContents
         contents.record = Owner.record(configuration)
-        let request = queueRequest.request(on: paths, entrance.policy, contents)
+        let request = queueRequest.request(on: paths, lockQueue.policy, contents)
         entry.session.submit(request, deadline: deadline) { [self] result in
             let result = result.mapError { failure in
                 // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
                 // deletes.
                 let index = failure.failedOperation ?? 0
                 let isOwn = index < paths.count
-                var failure = failure.lacking(
+                var failure = failure.requiringPermission(
                     isOwn || index == paths.count ? "create" : "delete", on: paths[isOwn ? index : 0])
                 failure.failedOperation = isOwn ? index : 0
                 return failure
@@ -97,13 +100,13 @@ extension MultiLockDriver {
     private func createParents(_ step: Int, _ entry: Entry) {
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
-                ensureExists(path, ParentData.empty, entry) { entry.post(.parentMade(step: step, queue: queue, $0)) }
+                ensureExists(path, ParentData.empty, entry) { entry.post(.parentCreated(step: step, queue: queue, $0)) }
             }
         }
         guard let stripes else { return createAll() }
         ensureExists(stripes.path, stripes.layout.data, entry) { [paths] result in
             if case .success = result { return createAll() }
-            for queue in paths.indices { entry.post(.parentMade(step: step, queue: queue, result)) }
+            for queue in paths.indices { entry.post(.parentCreated(step: step, queue: queue, result)) }
         }
     }
 
@@ -131,23 +134,23 @@ extension MultiLockDriver {
 
     // MARK: A single queue
 
-    private func ask(_ queueRequest: QueueMachine.Question, in queue: Int, _ entry: Entry) {
+    private func send(_ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         switch queueRequest {
         case .list(let step): list(paths[queue], entry) { .inQueue(queue, .listed(step: step, $0)) }
         case .listAndWatch: listAndWatch(queueRequest, in: queue, entry)
-        case .look: submit(.inQueue(queue, queueRequest), entry)
+        case .readParent: submit(.inQueue(queue, queueRequest), entry)
         case .watch(let name): watch(name, queueRequest, in: queue, entry)
         // A ``MultiLockMachine`` enters and leaves all queues together. The remaining requests are used only by other
         // recipes.
-        case .create, .makeParents, .poke, .replace, .prove, .flush, .readNode, .delete: break
+        case .create, .createParents, .touch, .replace, .verify, .flush, .readNode, .delete: break
         }
     }
 }
 
 /// The fast path for queues that no other contender has entered recently; see ``UncontendedFastPath``.
 extension MultiLockDriver {
-    func countsOnVacancy(_ session: Session) -> Bool {
-        session.countsOnVacancy(atAll: paths)
+    func expectsEmptyQueue(in session: Session) -> Bool {
+        session.expectsEmptyQueue(atAll: paths)
     }
 
     /// Records the znodes that were created.
@@ -157,7 +160,9 @@ extension MultiLockDriver {
         var isFirst = true
         for (queue, name) in names.enumerated() {
             guard let position = position(Node(queue: queue, name: name)) else { return false }
-            if !session.hasMade(position.number, last: position.last, at: paths[queue]) { isFirst = false }
+            if !session.recordCreate(sequence: position.number, through: position.last, in: paths[queue]) {
+                isFirst = false
+            }
         }
         return isFirst
     }

@@ -29,22 +29,22 @@ struct QueueConfiguration: Sendable {
     var bodyIsService = false
     /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
     var isWithinRecipe = false
-    var rules = QueueRules.sound
+    var injectedBugs = InjectedBugs.none
 
     /// Checks the settings and the path of a recipe.
     ///
     /// - Parameters:
     ///   - roomForNames: The maximum length in bytes of the znode names that the recipe appends to `path`.
     ///   - operation: The name of the recipe, for error messages.
-    func validate(for path: NodePath, roomForNames: Int, operation: String) throws(ZooKeeperError) {
+    func validate(for path: NodePath, reservedNameLength: Int, operation: String) throws(ZooKeeperError) {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: detail)
         }
         guard path != .root else { throw invalidArgument("the root cannot be a \(operation): specify a path below it") }
-        guard path.string.utf8.count <= NodePath.maximumLength - roomForNames else {
+        guard path.string.utf8.count <= NodePath.maximumLength - reservedNameLength else {
             throw ZooKeeperError(
                 .invalidPath, operation: operation, path: path,
-                detail: "the path is too long: leave \(roomForNames) bytes for the names of its child znodes")
+                detail: "the path is too long: leave \(reservedNameLength) bytes for the names of its child znodes")
         }
         guard label?.utf8.count ?? 0 <= Owner.maximumLabelLength else {
             throw ZooKeeperError(

@@ -6,43 +6,44 @@ import ZooKeeper
 final class QueueDriver: MachineDriver {
     typealias Machine = QueueMachine
 
-    struct Notes: Sendable {
+    struct DriverState: Sendable {
         /// The registration of the contender's znode, which the session checks with its heartbeats.
-        var proof: Session.ProvenNodeID?
+        var monitoredNode: Session.MonitoredNodeID?
         /// The listener for a local handoff from a predecessor in the same session.
-        var listener: Announcements.ListenerID?
+        var listener: LocalHandoff.ListenerID?
         /// The data of the contender's znode, in case it has to be written again.
         var record: [UInt8] = []
     }
 
-    let entrance: QueueEntrance
+    let lockQueue: LockQueue
     /// Whether the tasks of the process share the contender.
     let takesTurns: Bool
     private let onPosition: (@Sendable (QueuePosition) -> Void)?
     private let core: Locked<DriverCore<QueueDriver>>
 
     init(
-        _ lockQueue: QueueEntrance, onlyIfAvailable: Bool, takesTurns: Bool = false,
+        _ lockQueue: LockQueue, onlyIfAvailable: Bool, takesTurns: Bool = false,
         onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
-        self.entrance = lockQueue
+        self.lockQueue = lockQueue
         self.takesTurns = takesTurns
         self.onPosition = onPosition
         let machine = QueueMachine(
-            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, rules: lockQueue.configuration.rules)
-        core = Locked(DriverCore(machine, Notes()))
+            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy,
+            injectedBugs: lockQueue.configuration.injectedBugs)
+        core = Locked(DriverCore(machine, DriverState()))
     }
 
-    var path: NodePath { entrance.path }
+    var path: NodePath { lockQueue.path }
     var paths: [NodePath] { [path] }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<QueueDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
     // MARK: Called by the contender
 
-    func missed(_ node: NodePath) { post(.nodeGone(String(node.name))) }
+    func reportMissingNode(_ node: NodePath) { post(.nodeMissing(String(node.name))) }
     func downgrade() { post(.downgrade) }
-    var lastLook: QueueView.Ahead? { withCore { $0.machine.lastLook } }
+    var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition } }
     var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
     // MARK: MachineDriver
@@ -52,57 +53,63 @@ final class QueueDriver: MachineDriver {
 
     func defersWatch(on name: String) -> Bool {
         withCore { core in
-            guard let heartbeatNode = core.machine.provenNode else { return false }
+            guard let heartbeatNode = core.machine.heartbeatNode else { return false }
             return heartbeatNode.isHeld && heartbeatNode.own.name == name
         }
     }
 
-    func countsOnVacancy(_ session: Session) -> Bool { session.countsOnVacancy(at: path) }
+    func expectsEmptyQueue(in session: Session) -> Bool { session.expectsEmptyQueue(at: path) }
 
-    func meet(_ subscriptions: QueueMachine.Needs, insteadOf old: QueueMachine.Needs, of entry: Entry) {
-        var driverState = withCore(\.notes)
+    func updateSubscriptions(
+        _ subscriptions: QueueMachine.Subscriptions, replacing old: QueueMachine.Subscriptions, of entry: Entry
+    ) {
+        var driverState = withCore(\.driverState)
         if subscriptions.predecessor != old.predecessor {
-            if let listener = driverState.listener { entry.session.announcements.stopListening(listener) }
+            if let listener = driverState.listener { entry.session.localHandoff.stopListening(listener) }
             driverState.listener = subscriptions.predecessor.map {
-                entry.session.announcements.listen(to: $0) { entry.post(.predecessorYielded($0)) }
+                entry.session.localHandoff.listen(to: $0) { entry.post(.predecessorYielded($0)) }
             }
         }
-        if subscriptions.provenNode != old.provenNode {
-            let previous = driverState.proof
-            driverState.proof = subscriptions.provenNode.map { startMonitoring($0, of: entry) }
-            if let previous { entry.session.stopProving(previous) }
+        if subscriptions.heartbeatNode != old.heartbeatNode {
+            let previous = driverState.monitoredNode
+            driverState.monitoredNode = subscriptions.heartbeatNode.map { startMonitoring($0, of: entry) }
+            if let previous { entry.session.stopMonitoring(previous) }
         }
-        withCore { ($0.notes.proof, $0.notes.listener) = (driverState.proof, driverState.listener) }
+        withCore {
+            ($0.driverState.monitoredNode, $0.driverState.listener) = (driverState.monitoredNode, driverState.listener)
+        }
     }
 
-    private func startMonitoring(_ heartbeatNode: QueueMachine.ProvenNode, of entry: Entry) -> Session.ProvenNodeID {
+    private func startMonitoring(_ heartbeatNode: QueueMachine.HeartbeatNode, of entry: Entry)
+        -> Session.MonitoredNodeID
+    {
         let name = heartbeatNode.own.name
         let node = path.appending(unchecked: name)
-        guard heartbeatNode.isHeld else { return entry.session.keepProven(node, onEnd: nil) }
-        return entry.session.keepProven(node, confirmed: configuration.waitsForConfirmedLease) { end in
+        guard heartbeatNode.isHeld else { return entry.session.startMonitoring(node, onEnd: nil) }
+        return entry.session.startMonitoring(node, confirmed: configuration.waitsForConfirmedLease) { end in
             switch end {
             case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
-            case .nodeIsGone: entry.post(.nodeGone(name))
+            case .nodeDeleted: entry.post(.nodeMissing(name))
             }
         }
     }
 
     func perform(_ action: QueueMachine.Action, of entry: Entry?) {
         switch action {
-        case .tellPosition(let own, let view): onPosition?(position(own, view, in: path))
+        case .notifyPosition(let own, let view): onPosition?(position(own, view, in: path))
         case .grant(let own):
             guard let session = entry?.session else { return }
-            conclude(.granted(.init(own: own, claim: entrance.policy.claim, session: session)))
+            finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
         case .lose(let reason):
             guard let contender = withCore(\.contender) else { return }
             // With a shared contender, each turn has its own lease and handles the cleanup after a loss.
-            takesTurns ? contender.tellLoss(reason) : contender.lost(reason)
-        case .tellDowngrade(let result): withCore(\.contender)?.downgraded(result)
-        case .tellRevocation(let request): withCore(\.contender)?.happened(.revocationRequested(request))
-        case .depart(let reason, let ahead): depart(reason, ahead, path)
+            takesTurns ? contender.notifyLoss(reason) : contender.handleLoss(reason)
+        case .notifyDowngrade(let result): withCore(\.contender)?.completeDowngrade(result)
+        case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
+        case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
         case .awaitSession: enterQueue()
-        case .leaveBehind(let name, let failure): reportLeftBehind(name, in: path, failure, entry)
-        case .cannotPoke(let name, let failure):
+        case .reportOrphan(let name, let failure): reportOrphan(name, in: path, failure, entry)
+        case .reportTouchFailure(let name, let failure):
             client.configuration.logger.report(
                 .error,
                 "a semaphore contender cannot write to its own znode; the next waiter may see free permits late",
@@ -112,11 +119,12 @@ final class QueueDriver: MachineDriver {
                 ])
         case .end: end()
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
-        case .yield(let own): entry?.session.announcements.announce(own.name)
-        case .create, .list, .listAndWatch, .makeParents, .watch, .look, .poke, .replace, .prove, .flush, .readNode,
+        case .yield(let own): entry?.session.localHandoff.announce(own.name)
+        case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
+            .readNode,
             .delete:
-            if let entry, let request = QueueMachine.Question(action) { ask(request, entry) }
-        case .displaced:
+            if let entry, let request = QueueMachine.QueueRequest(action) { send(request, entry) }
+        case .positionLost:
             // This action occurs only when the machine handles one queue of a ``MultiLockMachine``.
             break
         }
@@ -124,15 +132,15 @@ final class QueueDriver: MachineDriver {
 }
 
 extension QueueMachine: ContenderMachine {
-    struct Needs: SessionNeeds {
-        var provenNode: ProvenNode?
+    struct Subscriptions: SessionSubscriptions {
+        var heartbeatNode: HeartbeatNode?
         /// The name of the znode that the contender is waiting for; see ``QueueMachine/awaited``.
         var predecessor: String?
 
-        static let none = Needs()
+        static let none = Subscriptions()
     }
 
-    var needs: Needs { Needs(provenNode: provenNode, predecessor: awaited) }
+    var subscriptions: Subscriptions { Subscriptions(heartbeatNode: heartbeatNode, predecessor: awaited) }
 }
 
 extension QueueMachine.Event: ContenderEvent {

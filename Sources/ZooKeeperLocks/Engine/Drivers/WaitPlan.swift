@@ -25,8 +25,8 @@ struct WaitPlan: Sendable {
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
-    @inline(never) init(_ lockQueue: QueueEntrance, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
-        try lockQueue.check(timeout)
+    @inline(never) init(_ lockQueue: LockQueue, paths: [NodePath]? = nil, timeout: Duration?) throws(LockError) {
+        try lockQueue.validate(timeout: timeout)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
         // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
@@ -82,7 +82,7 @@ struct WaitPlan: Sendable {
     }
 
     private static func deadlock(
-        _ conflict: EnclosingLeases.Conflict, _ lockQueue: QueueEntrance, isMultiLock: Bool
+        _ conflict: EnclosingLeases.Conflict, _ lockQueue: LockQueue, isMultiLock: Bool
     ) -> LockError {
         let (held, remedy) =
             if case .permits = lockQueue.policy.claim {

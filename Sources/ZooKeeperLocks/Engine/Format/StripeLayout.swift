@@ -51,5 +51,5 @@ public struct StripeLayout: Hashable, Sendable {
 }
 
 extension StripeLayout: CustomStringConvertible {
-    public var description: String { "\(count) stripes by \(hash.plain)" }
+    public var description: String { "\(count) stripes by \(hash.sanitized)" }
 }

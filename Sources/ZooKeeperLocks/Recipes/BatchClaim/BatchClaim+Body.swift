@@ -36,27 +36,30 @@ extension ClaimedBatch: BodyRunner {
     func lossError(_ stage: BodyStage) -> LockError? {
         let loss = lossByNow()
         return core.withLock { core in
-            core.tenure.bodyStage = stage
-            if stage == .over { core.heldAtTheEnd = Set(core.places.indices.filter { core.places[$0] == .held }) }
-            guard let loss, let first = core.places.indices.first(where: { core.places[$0] != .released }) else {
+            core.holdState.bodyStage = stage
+            if stage == .ended {
+                core.heldWhenBodyFinished = Set(core.itemStates.indices.filter { core.itemStates[$0] == .held })
+            }
+            guard let loss, let first = core.itemStates.indices.first(where: { core.itemStates[$0] != .released })
+            else {
                 return nil
             }
             return .lost(claimed[first].paths.claim, loss, token: items[first].fencingToken)
         }
     }
 
-    func stopWhenOver(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
+    func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
         BodyStopID(lossHandler: onLoss { _ in stop() })
     }
 
-    func forgetStop(_ id: BodyStopID) { forgetLossHandler(id.lossHandler) }
+    func removeStopHandler(_ id: BodyStopID) { removeLossHandler(id.lossHandler) }
 
-    func giveBack(after end: BodyEnd) async {
+    func release(after end: BodyEnd) async {
         switch end {
-        case .notBegun: await giveBack()
+        case .notStarted: await releaseUnused()
         case .failed: await release { _ in false }
         case .finished:
-            let held = core.withLock(\.heldAtTheEnd) ?? []
+            let held = core.withLock(\.heldWhenBodyFinished) ?? []
             await release { held.contains($0) }
         }
     }

@@ -105,7 +105,7 @@ extension BatchClaim {
     }
 
     private func validate(_ item: String) throws(ZooKeeperError) {
-        guard let problem = Self.flaw(item) else { return }
+        guard let problem = Self.validationError(item) else { return }
         throw ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: problem)
     }
 

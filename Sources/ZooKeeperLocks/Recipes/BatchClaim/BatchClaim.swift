@@ -62,7 +62,7 @@ public struct BatchClaim: Sendable {
         try QueueConfiguration(
             label: options.label, payload: options.payload, acl: options.acl, maximumHold: options.maximumHold
         )
-        .validate(for: path, roomForNames: ClaimPaths.roomForNames, operation: "batch claim")
+        .validate(for: path, reservedNameLength: ClaimPaths.maximumSuffixLength, operation: "batch claim")
         self.path = path
         self.client = client
         self.options = options
@@ -126,13 +126,13 @@ public struct BatchClaim: Sendable {
             }
             let batch = ClaimedBatch(self, claimed, session, file: origin.file, line: origin.line)
             if let failure = await batch.confirm(by: deadline) {
-                await batch.giveBack()
+                await batch.releaseUnused()
                 return .failure(failure)
             }
-            batch.keep()
+            batch.startRenewal()
             // If a shutdown began during the claim, it would otherwise have to wait for the whole batch.
             guard !isRejectedByShutdown else {
-                await batch.giveBack()
+                await batch.releaseUnused()
                 return .failure(.shuttingDown)
             }
             return .success(batch)
@@ -147,7 +147,7 @@ public struct BatchClaim: Sendable {
     private func error(_ failure: RequestFailure) -> LockError {
         failure.code == .cancelled
             ? .cancelled(path)
-            : .session(failure.lacking("create", on: path).error(operation: "batch claim", path: path))
+            : .session(failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path))
     }
 
     private func session(by deadline: ContinuousClock.Instant) async throws(LockError) -> Session {
@@ -183,7 +183,7 @@ public struct BatchClaim: Sendable {
         }
         var seen: Set<NodePath> = []
         for (index, item) in items.enumerated() {
-            if let problem = Self.flaw(item) { return invalidArgument("item \(index): \(problem)") }
+            if let problem = Self.validationError(item) { return invalidArgument("item \(index): \(problem)") }
             // Compare names by their bytes, as the server does.
             if !seen.insert(NodePath(unchecked: item)).inserted {
                 return invalidArgument("item \(index) is a duplicate: '\(item)'")
@@ -192,7 +192,7 @@ public struct BatchClaim: Sendable {
         return nil
     }
 
-    static func flaw(_ item: String) -> String? {
+    static func validationError(_ item: String) -> String? {
         guard !item.isEmpty else { return "the name is empty" }
         guard item.utf8.count <= maximumItemLength else {
             return "the name is \(item.utf8.count) bytes, which exceeds the limit of \(maximumItemLength) bytes"

@@ -15,40 +15,40 @@ import ZooKeeper
 struct ClaimPaths: Hashable, Sendable {
     var claim: NodePath
     var record: NodePath
-    var mark: NodePath
+    var marker: NodePath
 
     /// Creates the paths for `item`. The name of the marker znode must be unique to this claim.
-    init(_ path: NodePath, item: String, mark: String) {
+    init(_ path: NodePath, item: String, marker: String) {
         claim = Self.claims(path).appending(unchecked: item)
         record = Self.records(path).appending(unchecked: item)
-        self.mark = record.appending(unchecked: mark)
+        self.marker = record.appending(unchecked: marker)
     }
 
     static func claims(_ path: NodePath) -> NodePath { path.appending(unchecked: "claims") }
     static func records(_ path: NodePath) -> NodePath { path.appending(unchecked: "attempts") }
 
     /// The maximum number of bytes that this recipe appends to its path.
-    static let roomForNames = BatchClaim.maximumItemLength + 64
+    static let maximumSuffixLength = BatchClaim.maximumItemLength + 64
 }
 
 extension ClaimPaths {
     /// Returns the operations that claim an item that has no record.
-    func first(_ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
+    func firstClaim(_ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
             .create(self.record, data: [], mode: .persistent, acl: acl),
-            .create(mark, data: [], mode: .ephemeral, acl: acl),
+            .create(marker, data: [], mode: .ephemeral, acl: acl),
             // Only the response to a `set` includes the transaction's zxid.
             .set(self.record, data: record, version: nil),
         ]
     }
 
     /// Returns the operations that claim an item whose previous owner did not release it cleanly.
-    func next(after version: Int32, _ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
+    func nextClaim(after version: Int32, _ record: [UInt8], _ acl: [ACL]) -> [Transaction.Operation] {
         [
             .create(claim, data: [], mode: .ephemeral, acl: acl),
             .set(self.record, data: record, version: version),
-            .create(mark, data: [], mode: .ephemeral, acl: acl),
+            .create(marker, data: [], mode: .ephemeral, acl: acl),
         ]
     }
 
@@ -56,9 +56,9 @@ extension ClaimPaths {
     /// without changing anything.
     ///
     /// - Parameter cleanly: Whether to remove the record as well.
-    func end(_ version: Int32, cleanly: Bool) -> [Transaction.Operation] {
+    func release(_ version: Int32, cleanly: Bool) -> [Transaction.Operation] {
         [
-            .delete(mark, version: nil),
+            .delete(marker, version: nil),
             cleanly ? .delete(record, version: version) : .check(record, version: version),
             .delete(claim, version: nil),
         ]

@@ -15,10 +15,10 @@ struct ClaimRemoval: Sendable {
     var token: FencingToken?
     /// Whether to repeat the removal later if the marker is missing. A claim whose response was lost may still reach
     /// the server.
-    var looksTwice = false
+    var retriesIfMarkerIsMissing = false
 
     /// How long a caller waits for removals before they continue in the background.
-    static let patience = Duration.seconds(1)
+    static let waitTimeout = Duration.seconds(1)
     /// The maximum number of concurrent removals.
     private static let maximumInFlight = 256
 
@@ -37,7 +37,7 @@ struct ClaimRemoval: Sendable {
 
     /// - Parameter done: Called once.
     func start(_ done: @escaping @Sendable () -> Void = {}) {
-        submit(paths.end(version, cleanly: cleanly), done)
+        submit(paths.release(version, cleanly: cleanly), done)
     }
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
@@ -53,9 +53,9 @@ struct ClaimRemoval: Sendable {
     ) {
         switch (failure.code, failure.failedOperation) {
         case (.noNode, 0):
-            guard looksTwice else { return removeOrphanedClaim(done) }
+            guard retriesIfMarkerIsMissing else { return removeOrphanedClaim(done) }
             var second = self
-            second.looksTwice = false
+            second.retriesIfMarkerIsMissing = false
             TimerThread.shared.schedule(at: .now + session.timeout / 3) { [second] in second.start() }
             done()
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
@@ -85,7 +85,7 @@ extension ClaimRemoval {
             guard case .failure(let failure) = result, failure.isTransient || failure.outcomeIsUnknown else {
                 return done()
             }
-            if case .ended = session.link { return done() }
+            if case .ended = session.connectionStatus { return done() }
             TimerThread.shared.schedule(at: .now + .milliseconds(100)) { start(done) }
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in

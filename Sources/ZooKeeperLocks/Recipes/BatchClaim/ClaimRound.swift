@@ -14,9 +14,9 @@ struct ClaimRound: Sendable {
     }
 
     /// The maximum number of requests in flight.
-    static let width = 256
+    static let maximumInFlight = 256
     /// The number of items that must be found held before a listing is worthwhile.
-    static let enoughToList = 16
+    static let listingThreshold = 16
 
     private let names: [String]
     private let wanted: Int
@@ -25,7 +25,7 @@ struct ClaimRound: Sendable {
     private var knownHeld: Set<NodePath> = []
     private var takenSinceListing = 0
     private var isListing = false
-    private(set) var underway: Set<Int> = []
+    private(set) var inFlight: Set<Int> = []
     private(set) var obtained: [Int] = []
 
     init(_ names: [String], wanted: Int) {
@@ -34,14 +34,14 @@ struct ClaimRound: Sendable {
     }
 
     /// Whether no request is in flight and no more items need to be requested.
-    var isOver: Bool {
-        underway.isEmpty && !isListing && (obtained.count >= wanted || nextIndex >= names.count)
+    var isFinished: Bool {
+        inFlight.isEmpty && !isListing && (obtained.count >= wanted || nextIndex >= names.count)
     }
 
     /// Returns the next step, or `nil` if the round is waiting for a response or has finished.
     mutating func next() -> Step? {
-        guard !isListing, underway.count < min(Self.width, wanted - obtained.count) else { return nil }
-        if takenSinceListing >= Self.enoughToList, names.count - nextIndex >= Self.enoughToList {
+        guard !isListing, inFlight.count < min(Self.maximumInFlight, wanted - obtained.count) else { return nil }
+        if takenSinceListing >= Self.listingThreshold, names.count - nextIndex >= Self.listingThreshold {
             isListing = true
             return .list
         }
@@ -49,24 +49,24 @@ struct ClaimRound: Sendable {
             let index = nextIndex
             nextIndex += 1
             guard !knownHeld.contains(NodePath(unchecked: names[index])) else { continue }
-            underway.insert(index)
+            inFlight.insert(index)
             return .claim(index)
         }
         return nil
     }
 
-    mutating func wasObtained(_ index: Int) {
-        underway.remove(index)
+    mutating func recordObtained(_ index: Int) {
+        inFlight.remove(index)
         obtained.append(index)
     }
 
-    mutating func wasTaken(_ index: Int) {
-        underway.remove(index)
+    mutating func recordTaken(_ index: Int) {
+        inFlight.remove(index)
         takenSinceListing += 1
     }
 
     /// - Parameter names: The items that are currently claimed, or `nil` if the listing failed.
-    mutating func listed(_ names: [String]?) {
+    mutating func recordListing(_ names: [String]?) {
         isListing = false
         takenSinceListing = 0
         knownHeld = Set((names ?? []).map { NodePath(unchecked: $0) })

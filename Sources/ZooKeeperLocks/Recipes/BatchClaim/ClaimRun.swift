@@ -27,7 +27,7 @@ final class ClaimRun: Sendable {
     private let deadline: ContinuousClock.Instant
     private let record: [UInt8]
     /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
-    private let mark = RandomUUID.next()
+    private let marker = RandomUUID.next()
     private let core: Locked<Core>
     private let outcome = Promise<Outcome>()
 
@@ -62,7 +62,7 @@ final class ClaimRun: Sendable {
                     if case .claim(let index) = step { core.claims[index] = ItemClaim() }
                     return (step, nil)
                 }
-                guard core.round.isOver else { return (nil, nil) }
+                guard core.round.isFinished else { return (nil, nil) }
                 core.isFinished = true
                 return (nil, core.obtained)
             }
@@ -80,25 +80,25 @@ final class ClaimRun: Sendable {
         session.submit(.children(ClaimPaths.claims(recipe.path), watch: nil), deadline: deadline) { [self] result in
             var names: [String]?
             if case .success(.children(let found, _)) = result { names = found }
-            core.withLock { [names] in $0.round.listed(names) }
+            core.withLock { [names] in $0.round.recordListing(names) }
             advance()
         }
     }
 
     private func paths(_ index: Int) -> ClaimPaths {
-        ClaimPaths(recipe.path, item: items[index], mark: mark)
+        ClaimPaths(recipe.path, item: items[index], marker: marker)
     }
 
-    private func send(_ operation: ItemClaim.Question, _ index: Int) {
+    private func send(_ operation: ItemClaim.Operation, _ index: Int) {
         let paths = paths(index)
         let acl = recipe.options.acl
         let request: Request
         switch operation {
-        case .first: request = .commit(paths.first(record, acl))
-        case .next(let version): request = .commit(paths.next(after: version, record, acl))
+        case .first: request = .commit(paths.firstClaim(record, acl))
+        case .next(let version): request = .commit(paths.nextClaim(after: version, record, acl))
         case .readRecord, .readOwnRecord: request = .get(paths.record, watch: nil)
-        case .check: request = .commit([.check(paths.mark, version: nil)])
-        case .makeParents: return createParents(index)
+        case .check: request = .commit([.check(paths.marker, version: nil)])
+        case .createParents: return createParents(index)
         }
         session.submit(request, deadline: deadline) { [self] in handle(Self.response($0), index) }
     }
@@ -116,7 +116,7 @@ final class ClaimRun: Sendable {
         }
     }
 
-    private static func response(_ result: RequestResult) -> ItemClaim.Answer {
+    private static func response(_ result: RequestResult) -> ItemClaim.Response {
         switch result {
         case .failure(let failure): return .failed(failure)
         case .success(.data(let data, let stat)): return .record(data, stat)
@@ -129,9 +129,9 @@ final class ClaimRun: Sendable {
 
     // MARK: Responses
 
-    private func handle(_ response: ItemClaim.Answer, _ index: Int) {
+    private func handle(_ response: ItemClaim.Response, _ index: Int) {
         enum Next {
-            case send(ItemClaim.Question), sendLater(ItemClaim.Question), advance
+            case send(ItemClaim.Operation), sendLater(ItemClaim.Operation), advance
             case end(RequestFailure, ClaimRemoval?)
             /// The run has ended, so the item is no longer needed.
             case release(ClaimRemoval)
@@ -139,15 +139,15 @@ final class ClaimRun: Sendable {
         }
         let next = core.withLock { core -> Next in
             guard var claim = core.claims[index] else { return .nothing }
-            let step = claim.answered(response)
+            let step = claim.handle(response)
             core.claims[index] = claim
             guard !core.isFinished else {
                 core.claims[index] = nil
                 return removal(of: index, claim, step).map { .release($0) } ?? .nothing
             }
             switch step {
-            case .ask(let operation): return .send(operation)
-            case .askLater(let operation): return .sendLater(operation)
+            case .send(let operation): return .send(operation)
+            case .sendLater(let operation): return .sendLater(operation)
             case .failed(let failure):
                 core.claims[index] = nil
                 return .end(failure, removal(of: index, claim, step))
@@ -159,11 +159,11 @@ final class ClaimRun: Sendable {
                 return .end(RequestFailure(.invalidArgument, detail: detail), nil)
             case .taken:
                 core.claims[index] = nil
-                core.round.wasTaken(index)
+                core.round.recordTaken(index)
                 return .advance
             case .obtained(let zxid, let attempt, let previous):
                 core.claims[index] = nil
-                core.round.wasObtained(index)
+                core.round.recordObtained(index)
                 core.obtained.append(
                     Obtained(index: index, paths: paths(index), zxid: zxid, attempt: attempt, previous: previous))
                 return .advance
@@ -187,11 +187,11 @@ final class ClaimRun: Sendable {
 
     /// Returns the removal for an item that is no longer needed, or `nil` if the last response shows that it was not
     /// claimed.
-    private func removal(of index: Int, _ claim: ItemClaim, _ step: ItemClaim.Verdict) -> ClaimRemoval? {
+    private func removal(of index: Int, _ claim: ItemClaim, _ step: ItemClaim.Step) -> ClaimRemoval? {
         if case .obtained(_, let attempt, _) = step { return removal(of: paths(index), attempt: attempt) }
-        guard claim.isDoubtful else { return nil }
+        guard claim.outcomeIsUnknown else { return nil }
         var removal = removal(of: paths(index), attempt: claim.attempt)
-        removal.looksTwice = true
+        removal.retriesIfMarkerIsMissing = true
         return removal
     }
 
@@ -213,7 +213,7 @@ final class ClaimRun: Sendable {
         }
         guard let removals else { return }
         let fail: @Sendable () -> Void = { [outcome] in outcome.resolve(.failure(failure)) }
-        TimerThread.shared.schedule(at: .now + ClaimRemoval.patience, fail)
+        TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout, fail)
         ClaimRemoval.start(removals) { [self] in
             // Wait twice: first for the claims in flight, and then for the releases that their responses trigger.
             afterPendingResponses { [self] in afterPendingResponses(fail) }

@@ -28,28 +28,30 @@ public final class ClaimedBatch: Sendable {
         }
     }
 
-    enum Place: Hashable, Sendable {
+    enum ItemState: Hashable, Sendable {
         case held
         case released
         case lost(LossReason)
     }
 
     struct Core {
-        var places: [Place]
-        var tenure = Tenure<ClaimEvent>()
-        var provenNodes: [Int: Session.ProvenNodeID] = [:]
+        var itemStates: [ItemState]
+        var holdState = HoldState<ClaimEvent>()
+        var heartbeatNodes: [Int: Session.MonitoredNodeID] = [:]
         var observer: Session.ObserverID?
         /// The number of releases in flight.
-        var releases = 0
+        var releasesInFlight = 0
         /// Whether the batch was lost and its claims are being removed forcibly.
-        var isTakenAway = false
+        var isForciblyReleased = false
         /// The items that were held when the body finished, or `nil` until then.
-        var heldAtTheEnd: Set<Int>?
+        var heldWhenBodyFinished: Set<Int>?
 
-        var hasAny: Bool { places.contains(.held) }
-        var isAllReleased: Bool { places.allSatisfy { $0 == .released } }
+        var holdsAnyItem: Bool { itemStates.contains(.held) }
+        var isAllReleased: Bool { itemStates.allSatisfy { $0 == .released } }
         /// The items whose claims still have to be removed.
-        var rest: [Int] { isTakenAway ? [] : places.indices.filter { places[$0] != .released } }
+        var pendingRemovals: [Int] {
+            isForciblyReleased ? [] : itemStates.indices.filter { itemStates[$0] != .released }
+        }
     }
 
     let recipe: BatchClaim
@@ -69,14 +71,14 @@ public final class ClaimedBatch: Sendable {
         // Compare names by their bytes, as the server does.
         indices = Dictionary(
             uniqueKeysWithValues: claimed.enumerated().map { (NodePath(unchecked: $1.item.id), $0) })
-        core = Locked(Core(places: claimed.map { _ in .held }))
+        core = Locked(Core(itemStates: claimed.map { _ in .held }))
         // An empty batch holds nothing.
-        if claimed.isEmpty { _ = endTenure() }
+        if claimed.isEmpty { _ = markReleased() }
     }
 
     deinit {
-        let (pending, loss) = core.withLock { ($0.rest, $0.tenure.loss) }
-        if loss == nil, core.withLock(\.hasAny) {
+        let (pending, loss) = core.withLock { ($0.pendingRemovals, $0.holdState.loss) }
+        if loss == nil, core.withLock(\.holdsAnyItem) {
             recipe.client.configuration.logger.report(
                 .warning, "a batch was dropped without release(); releasing its items as unfinished",
                 metadata: [
@@ -89,23 +91,23 @@ public final class ClaimedBatch: Sendable {
         ClaimRemoval.start(pending.map { removal(of: $0, cleanly: false) }) { [session] in
             if let observer { session.removeObserver(observer) }
         }
-        letGo()
-        _ = endTenure()
+        stopRenewal()
+        _ = markReleased()
     }
 
     // MARK: Validity
 
     /// The instant until which the batch is guaranteed to be held. It advances while the client is connected. See
     /// ``Lease/validUntil``.
-    public var validUntil: ContinuousClock.Instant { session.standing.validUntil?.instant ?? claimedAt }
+    public var validUntil: ContinuousClock.Instant { session.leaseValidity.validUntil?.instant ?? claimedAt }
 
     /// The items that have not been released or reported as lost.
     public var remaining: [ClaimedItem] {
-        core.withLock { core in items.indices.filter { core.places[$0] == .held }.map { items[$0] } }
+        core.withLock { core in items.indices.filter { core.itemStates[$0] == .held }.map { items[$0] } }
     }
 
     /// Whether any item in the batch is currently held.
-    public var isHeld: Bool { lossByNow() == nil && core.withLock(\.hasAny) }
+    public var isHeld: Bool { lossByNow() == nil && core.withLock(\.holdsAnyItem) }
 
     /// Throws an error unless the item is held. This method only reads the clock, and never suspends or uses the
     /// network, so it is suitable for inner loops.
@@ -124,7 +126,7 @@ public final class ClaimedBatch: Sendable {
     public func `guard`(_ transaction: Transaction, for item: ClaimedItem.ID) throws(LockError) -> Transaction {
         let index = try index(ofHeld: item)
         var guarded = transaction
-        guarded.check(claimed[index].paths.mark)
+        guarded.check(claimed[index].paths.marker)
         // Check the record's version too. If the claim was deleted manually, another owner may have claimed the item
         // and updated the record.
         guarded.check(claimed[index].paths.record, version: Int32(items[index].attempt))
@@ -147,7 +149,7 @@ public final class ClaimedBatch: Sendable {
     private func index(ofHeld item: String) throws(LockError) -> Int {
         let index = try index(of: item)
         let loss = lossByNow()
-        switch core.withLock({ $0.places[index] }) {
+        switch core.withLock({ $0.itemStates[index] }) {
         case .held:
             guard let loss else { return index }
             throw .lost(claimed[index].paths.claim, loss, token: items[index].fencingToken)
@@ -182,7 +184,7 @@ public final class ClaimedBatch: Sendable {
 
     /// Releases a batch on which no work was started, regardless of the lease's state. Records of earlier unfinished
     /// attempts are kept.
-    func giveBack() async {
+    func releaseUnused() async {
         await release(Array(items.indices)) { [items] index, _ in items[index].attempt == 1 }
     }
 
@@ -197,17 +199,17 @@ public final class ClaimedBatch: Sendable {
         let removals = startRelease(indices, isClean)
         guard !removals.isEmpty else { return }
         let done = Promise<Void>()
-        session.cleanUpBegins()
+        session.beginCleanup()
         ClaimRemoval.start(removals) { [self] in
-            session.cleanUpEnds()
+            session.endCleanup()
             let holdsNothing = core.withLock { core in
-                core.releases -= 1
-                return !core.hasAny
+                core.releasesInFlight -= 1
+                return !core.holdsAnyItem
             }
-            if holdsNothing { letGo() }
+            if holdsNothing { stopRenewal() }
             done.resolve(())
         }
-        let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.patience) { done.resolve(()) }
+        let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout) { done.resolve(()) }
         await done.value()
         TimerThread.shared.cancel(timer)
     }
@@ -217,23 +219,23 @@ public final class ClaimedBatch: Sendable {
         let loss = lossByNow()
         let (removals, provenNodes, holdsNothing, holdHasEnded) = core.withLock { core in
             var removals: [ClaimRemoval] = []
-            var provenNodes: [Session.ProvenNodeID] = []
-            for index in indices where core.places[index] != .released {
-                let isLost = core.places[index] != .held || loss != nil
-                core.places[index] = .released
-                if let provenNode = core.provenNodes.removeValue(forKey: index) { provenNodes.append(provenNode) }
-                if core.isTakenAway { continue }
+            var provenNodes: [Session.MonitoredNodeID] = []
+            for index in indices where core.itemStates[index] != .released {
+                let isLost = core.itemStates[index] != .held || loss != nil
+                core.itemStates[index] = .released
+                if let provenNode = core.heartbeatNodes.removeValue(forKey: index) { provenNodes.append(provenNode) }
+                if core.isForciblyReleased { continue }
                 removals.append(removal(of: index, cleanly: isClean(index, isLost)))
             }
-            if !removals.isEmpty { core.releases += 1 }
+            if !removals.isEmpty { core.releasesInFlight += 1 }
             // After the whole batch is lost, keep the hold open until every item is released, because the remaining
             // items may have to be forcibly released if the owner is stuck.
-            let holdHasEnded = core.tenure.loss == nil ? !core.hasAny : core.isAllReleased
-            return (removals, provenNodes, !core.hasAny, holdHasEnded)
+            let holdHasEnded = core.holdState.loss == nil ? !core.holdsAnyItem : core.isAllReleased
+            return (removals, provenNodes, !core.holdsAnyItem, holdHasEnded)
         }
-        for provenNode in provenNodes { session.stopProving(provenNode) }
-        if holdsNothing { letGo() }
-        if holdHasEnded { _ = endTenure() }
+        for provenNode in provenNodes { session.stopMonitoring(provenNode) }
+        if holdsNothing { stopRenewal() }
+        if holdHasEnded { _ = markReleased() }
         return removals
     }
 

@@ -2,12 +2,12 @@ import ZooKeeper
 
 /// The state machine that claims one item. It performs no I/O: it takes a response and returns the next step.
 struct ItemClaim: Sendable {
-    enum Question: Hashable, Sendable {
+    enum Operation: Hashable, Sendable {
         /// Claim an item that has no record, which is the usual case.
         case first
         /// Claim an item whose existing record has the given version.
         case next(after: Int32)
-        case makeParents
+        case createParents
         case readRecord
         /// Check whether our marker exists. The check is sent as a write, so the outcome of every earlier request is
         /// final when its response arrives.
@@ -16,7 +16,7 @@ struct ItemClaim: Sendable {
         case readOwnRecord
     }
 
-    enum Answer: Sendable {
+    enum Response: Sendable {
         /// The `Stat` of the record after the write.
         case claimed(Stat)
         case record([UInt8], Stat)
@@ -24,10 +24,10 @@ struct ItemClaim: Sendable {
         case failed(RequestFailure)
     }
 
-    enum Verdict: Sendable {
-        case ask(Question)
+    enum Step: Sendable {
+        case send(Operation)
         /// Send the request after a delay, because the server is overloaded.
-        case askLater(Question)
+        case sendLater(Operation)
         /// - Parameter previous: The previous owner, if it did not release the item cleanly.
         case obtained(zxid: Int64, attempt: Int, previous: Owner?)
         case taken
@@ -36,9 +36,9 @@ struct ItemClaim: Sendable {
         case failed(RequestFailure)
     }
 
-    private(set) var operation = Question.first
+    private(set) var operation = Operation.first
     /// Whether the response to a claim was lost, so that we may own the item without having had confirmation.
-    private(set) var isDoubtful = false
+    private(set) var outcomeIsUnknown = false
     /// The attempt number that the most recent claim request has if it succeeds.
     private(set) var attempt = 1
     /// Whether a claim on the item is known to exist. It may be our own.
@@ -48,21 +48,21 @@ struct ItemClaim: Sendable {
 
     private static let maximumParentCreations = 10
 
-    mutating func answered(_ response: Answer) -> Verdict {
+    mutating func handle(_ response: Response) -> Step {
         if case .failed(let failure) = response { return failed(failure) }
         switch (operation, response) {
         case (.first, .claimed(let stat)), (.next, .claimed(let stat)):
             return .obtained(zxid: stat.mzxid, attempt: Int(stat.version), previous: previous)
-        case (.makeParents, .done):
-            return ask(.first)
+        case (.createParents, .done):
+            return send(.first)
         case (.readRecord, .record(let data, let stat)):
             // If a marker exists, its owner also holds the claim.
             guard stat.numChildren == 0 else { return taken() }
             previous = Owner(data)
             guard previous != nil || data.isEmpty else { return .foreign }
-            return ask(.next(after: stat.version))
+            return send(.next(after: stat.version))
         case (.check, .done):
-            return ask(.readOwnRecord)
+            return send(.readOwnRecord)
         case (.readOwnRecord, .record(_, let stat)):
             return .obtained(zxid: stat.mzxid, attempt: Int(stat.version), previous: stat.version > 1 ? previous : nil)
         default:
@@ -70,54 +70,54 @@ struct ItemClaim: Sendable {
         }
     }
 
-    private mutating func ask(_ operation: Question) -> Verdict {
+    private mutating func send(_ operation: Operation) -> Step {
         self.operation = operation
         if case .first = operation {
             attempt = 1
             previous = nil
         }
         if case .next(let version) = operation { attempt = Int(version) + 1 }
-        return .ask(operation)
+        return .send(operation)
     }
 
-    private mutating func taken() -> Verdict {
-        guard isDoubtful else { return .taken }
+    private mutating func taken() -> Step {
+        guard outcomeIsUnknown else { return .taken }
         isTaken = true
-        return ask(.check)
+        return send(.check)
     }
 
-    private mutating func failed(_ failure: RequestFailure) -> Verdict {
+    private mutating func failed(_ failure: RequestFailure) -> Step {
         switch operation {
         case .first, .next: claimFailed(failure)
         case .check where failure.code == .noNode:
             // The check is a write, so any request whose response was lost has a final outcome by now.
-            isTaken ? .taken : ask(.first)
-        case .readRecord where failure.code == .noNode: ask(.first)
+            isTaken ? .taken : send(.first)
+        case .readRecord where failure.code == .noNode: send(.first)
         default: retryIfTransient(failure)
         }
     }
 
-    private mutating func claimFailed(_ failure: RequestFailure) -> Verdict {
+    private mutating func claimFailed(_ failure: RequestFailure) -> Step {
         switch (failure.code, failure.failedOperation) {
         case (.nodeExists, 0): return taken()
-        case (.nodeExists, 1): return ask(.readRecord)
+        case (.nodeExists, 1): return send(.readRecord)
         // Another owner claimed the item first, and its attempt has already ended.
-        case (.badVersion, _): return ask(.readRecord)
-        case (.noNode, 1) where operation != .first: return ask(.first)
+        case (.badVersion, _): return send(.readRecord)
+        case (.noNode, 1) where operation != .first: return send(.first)
         case (.noNode, _) where parentCreations < Self.maximumParentCreations:
             parentCreations += 1
-            return ask(.makeParents)
+            return send(.createParents)
         default: break
         }
-        if failure.outcomeIsUnknown { isDoubtful = true }
-        guard isDoubtful, failure.code == .connectionLost else { return retryIfTransient(failure) }
-        return ask(.check)
+        if failure.outcomeIsUnknown { outcomeIsUnknown = true }
+        guard outcomeIsUnknown, failure.code == .connectionLost else { return retryIfTransient(failure) }
+        return send(.check)
     }
 
-    private func retryIfTransient(_ failure: RequestFailure) -> Verdict {
+    private func retryIfTransient(_ failure: RequestFailure) -> Step {
         switch failure.code {
-        case .connectionLost: .ask(operation)
-        case let code where code.isBusy: .askLater(operation)
+        case .connectionLost: .send(operation)
+        case let code where code.isBusy: .sendLater(operation)
         default: .failed(failure)
         }
     }

@@ -143,7 +143,7 @@ public struct LeaderElection: Sendable {
                         guard !isShuttingDown else { return }
                         do {
                             try await lead(lease)
-                        } catch  where lease.lossByNow() != nil {
+                        } catch  where lease.currentLoss() != nil {
                             // The lease is lost, so treat any error from `lead` as a result of its cancellation.
                             reportLateError(error)
                             throw CancellationError()
@@ -151,7 +151,7 @@ public struct LeaderElection: Sendable {
                     }, isolation: isolation)
             } catch LockError.lost(path, _, token: _) {
                 // Rejoin the election.
-            } catch  where (Task.isCancelled || isShuttingDown) && error.saysNoMoreThanCancelled {
+            } catch  where (Task.isCancelled || isShuttingDown) && error.isCancellation {
                 return
             } catch LockError.session(let error) where error.code == .closed && isShuttingDown {
                 return
@@ -169,7 +169,7 @@ public struct LeaderElection: Sendable {
         defer { TimerThread.shared.cancel(timer) }
         let stopObserving = client.onShutdownOrSessionEnd { wakeUp.resolve(()) }
         defer { stopObserving() }
-        await ServiceShutdown.whileObserved {
+        await ServiceShutdown.observe {
             _ = await wakeUp.valueUnlessCancelled()
         } onShutdown: {
             wakeUp.resolve(())
@@ -190,7 +190,9 @@ public struct LeaderElection: Sendable {
             logger.report(.warning, "lost the leadership (\(reason))", metadata: metadata)
         }
         lease.holder.onRelease { [weak holder = lease.holder] in
-            if holder?.withTenure(\.loss) == nil { logger.report(.info, "resigned as the leader", metadata: metadata) }
+            if holder?.withHoldState(\.loss) == nil {
+                logger.report(.info, "resigned as the leader", metadata: metadata)
+            }
         }
     }
 
@@ -206,7 +208,7 @@ public struct LeaderElection: Sendable {
 
     private func reportLateError(_ error: any Error) {
         if case LockError.lost(path, _, _) = error { return }
-        guard !error.saysNoMoreThanCancelled else { return }
+        guard !error.isCancellation else { return }
         client.configuration.logger.report(
             .notice, "the leader's work threw an error after leadership was lost",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])

@@ -70,7 +70,7 @@ extension DistributedLock {
         public var fairness = Fairness.strict
 
         /// Only the soak test sets this, to verify that its checker detects the injected bug.
-        var rules = QueueRules.sound
+        var injectedBugs = InjectedBugs.none
 
         /// Creates the default options.
         public init() {}
@@ -145,7 +145,7 @@ extension QueueConfiguration {
         if case .perProcess(let maxConsecutive, let linger) = options.fairness {
             turns = TurnLimits(maxConsecutive: maxConsecutive, linger: linger)
         }
-        rules = options.rules
+        injectedBugs = options.injectedBugs
     }
 }
 
@@ -163,6 +163,6 @@ extension DistributedLock.Options {
         if let turns = configuration.turns {
             fairness = .perProcess(maxConsecutive: turns.maxConsecutive, linger: turns.linger)
         }
-        rules = configuration.rules
+        injectedBugs = configuration.injectedBugs
     }
 }

@@ -46,7 +46,7 @@ extension DistributedLock {
         token: FencingToken, after grace: Duration = .zero
     ) async throws(LockError) -> QueueEntry? {
         let entry = try await contender(with: token)
-        if grace > .zero, await client.isGone(entry, within: grace) { return nil }
+        if grace > .zero, await client.waitUntilDeleted(entry, within: grace) { return nil }
         if Task.isCancelled { throw .cancelled(path) }
         return try await client.break(entry) ? entry : nil
     }

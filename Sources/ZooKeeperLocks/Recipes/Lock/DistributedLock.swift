@@ -30,12 +30,12 @@ public import ZooKeeper
 ///   which maps any number of keys to a fixed number of paths.
 public struct DistributedLock: Sendable {
     /// The path of the lock.
-    public var path: NodePath { entrance.path }
+    public var path: NodePath { queue.path }
     /// The client whose session holds the lock.
-    public var client: ZooKeeperClient { entrance.client }
+    public var client: ZooKeeperClient { queue.client }
     /// The options that the lock was created with.
-    public var options: Options { Options(entrance.configuration) }
-    let entrance: QueueEntrance
+    public var options: Options { Options(queue.configuration) }
+    let queue: LockQueue
     /// The shared contender, if the tasks of this process take turns.
     private let share: ProcessTurns.Share?
 
@@ -47,11 +47,11 @@ public struct DistributedLock: Sendable {
     }
 
     init(_ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration) throws(ZooKeeperError) {
-        entrance = try QueueEntrance(
+        queue = try LockQueue(
             path, client: client, configuration: configuration,
             policy: QueuePolicy(claim: .exclusive, naming: configuration.naming),
             operation: "lock")
-        share = ProcessTurns.shared(entrance)
+        share = ProcessTurns.shared(queue)
     }
 
     // MARK: Acquire and release
@@ -81,10 +81,10 @@ public struct DistributedLock: Sendable {
         line: Int = #line
     ) async throws(LockError) -> Lease {
         guard let share else {
-            return try await entrance.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+            return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
         }
         return try await share.turns.acquire(
-            share, entrance, timeout: timeout, onPosition: onPosition, file: file, line: line)
+            share, queue, timeout: timeout, onPosition: onPosition, file: file, line: line)
     }
 
     /// Acquires the lock if it is free, and returns `nil` otherwise. This method waits for the server's response, but
@@ -194,11 +194,11 @@ public struct DistributedLock: Sendable {
         }?.run(body, isolation: isolation)
     }
 
-    func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> QueueEntrance.BodyLease {
-        guard entrance.configuration.isReentrant else {
-            return QueueEntrance.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
+    func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {
+        guard queue.configuration.isReentrant else {
+            return LockQueue.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
         }
-        return try await entrance.joinOrAcquire(timeout: timeout, file: file, line: line) {
+        return try await queue.joinOrAcquire(timeout: timeout, file: file, line: line) {
             remaining, _ async throws(LockError) in
             try await acquire(timeout: remaining, file: file, line: line)
         }

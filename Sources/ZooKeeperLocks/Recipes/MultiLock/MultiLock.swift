@@ -33,7 +33,7 @@ public struct MultiLock: Sendable {
     public var client: ZooKeeperClient { queue.client }
     /// The options that the multi-lock was created with.
     public var options: Options { Options(queue.configuration) }
-    private let queue: QueueEntrance
+    private let queue: LockQueue
     private let stripes: (path: NodePath, layout: StripeLayout)?
 
     /// The maximum number of paths in one multi-lock.
@@ -79,17 +79,17 @@ public struct MultiLock: Sendable {
         let configuration = QueueConfiguration(options)
         let policy = QueuePolicy(claim: .exclusive, naming: options.naming)
         for path in self.paths.dropFirst() {
-            _ = try QueueEntrance(
+            _ = try LockQueue(
                 path, client: client, configuration: configuration, policy: policy, operation: operation)
         }
-        queue = try QueueEntrance(
+        queue = try LockQueue(
             first, client: client, configuration: configuration, policy: policy, operation: operation)
         self.stripes = stripes
         // Validate a placeholder transaction that has the same size as the real one.
         let operations = MultiLockMachine.entry(
             self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(configuration),
             acl: options.acl)
-        if let problem = Request.commit(operations).flaw {
+        if let problem = Request.commit(operations).validationError {
             throw ZooKeeperError(
                 problem.code, operation: operation,
                 path: problem.failedOperation.map { self.paths[min($0, self.paths.count - 1)] },

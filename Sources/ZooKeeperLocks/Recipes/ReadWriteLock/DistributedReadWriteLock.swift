@@ -60,12 +60,12 @@ public struct DistributedReadWriteLock: Sendable {
         self.client = client
         self.options = options
         readLock = try Side(
-            entrance: QueueEntrance(
+            queue: LockQueue(
                 path, client: client, configuration: QueueConfiguration(options),
                 policy: QueuePolicy(claim: .read, naming: options.naming),
                 operation: "read lock"))
         writeLock = try Side(
-            entrance: QueueEntrance(
+            queue: LockQueue(
                 path, client: client, configuration: QueueConfiguration(options),
                 policy: QueuePolicy(claim: .write, naming: options.naming),
                 operation: "write lock"))
@@ -73,7 +73,7 @@ public struct DistributedReadWriteLock: Sendable {
 
     /// The read side or the write side of a ``DistributedReadWriteLock``.
     public struct Side: Sendable {
-        let entrance: QueueEntrance
+        let queue: LockQueue
 
         /// Waits until the lock is acquired. Behaves like ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
         ///
@@ -95,13 +95,13 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line
         ) async throws(LockError) -> Lease {
             guard let outer = enclosingLease else {
-                return try await entrance.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+                return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
             }
             try checkNesting(in: outer)
             // Do not wait: a contender that blocks this request may itself be waiting for the outer lease.
-            if let lease = try await entrance.tryAcquire(file: file, line: line) { return lease }
+            if let lease = try await queue.tryAcquire(file: file, line: line) { return lease }
             throw .wouldDeadlock(
-                entrance.path,
+                queue.path,
                 "this task already holds the read lock, and a queued writer is waiting for it; use the outer lease")
         }
 
@@ -109,7 +109,7 @@ public struct DistributedReadWriteLock: Sendable {
         /// ``DistributedLock/tryAcquire(file:line:)``.
         public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
             if let outer = enclosingLease { try checkNesting(in: outer) }
-            return try await entrance.tryAcquire(file: file, line: line)
+            return try await queue.tryAcquire(file: file, line: line)
         }
 
         /// Waits up to `timeout` for the lock, and returns `nil` if it is not acquired in time. See
@@ -173,39 +173,39 @@ public struct DistributedReadWriteLock: Sendable {
 
         func joinOrAcquire(
             timeout: Duration?, onlyIfAvailable: Bool = false, file: String, line: Int
-        ) async throws(LockError) -> QueueEntrance.BodyLease {
-            try await entrance.joinOrAcquire(timeout: timeout, file: file, line: line) {
+        ) async throws(LockError) -> LockQueue.BodyLease {
+            try await queue.joinOrAcquire(timeout: timeout, file: file, line: line) {
                 remaining, _ async throws(LockError) in
                 guard onlyIfAvailable else { return try await acquire(timeout: remaining, file: file, line: line) }
                 // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
                 // `wouldDeadlock`.
                 if let lease = try await tryAcquire(file: file, line: line) { return lease }
-                throw .timedOut(entrance.path, ahead: nil, holder: nil)
+                throw .timedOut(queue.path, ahead: nil, holder: nil)
             }
         }
 
         /// The innermost lease on either side of this lock whose body contains or started the current task.
         private var enclosingLease: Lease? {
-            EnclosingLeases(of: entrance.client).leases(on: entrance.path).last {
+            EnclosingLeases(of: queue.client).leases(on: queue.path).last {
                 $0.claim == .read || $0.claim == .write
             }
         }
 
         private func checkNesting(in outer: Lease) throws(LockError) {
-            switch (outer.claim, entrance.policy.claim) {
+            switch (outer.claim, queue.policy.claim) {
             case (.read, .read): return
             case (.read, _):
                 throw .wouldDeadlock(
-                    entrance.path,
+                    queue.path,
                     "a read lock cannot be upgraded to a write lock; release the read lock first, "
                         + "or acquire the write lock first and call downgrade() later")
             case (_, .read):
                 throw .wouldDeadlock(
-                    entrance.path,
+                    queue.path,
                     "this task already holds the write lock; call downgrade() on that lease to get the read lock")
             default:
                 throw .wouldDeadlock(
-                    entrance.path, "this task already holds the write lock; use the outer lease")
+                    queue.path, "this task already holds the write lock; use the outer lease")
             }
         }
     }
@@ -213,7 +213,7 @@ public struct DistributedReadWriteLock: Sendable {
 
 extension Lease {
     /// The lease's current claim, which changes when a writer downgrades to a reader.
-    var claim: Claim { contender.state.withLock { $0.grant?.claim } ?? contender.entrance.policy.claim }
+    var claim: Claim { contender.state.withLock { $0.grant?.claim } ?? contender.lockQueue.policy.claim }
 
     /// Atomically converts a held write lock into a read lock, so that no other writer can acquire the lock in between.
     ///

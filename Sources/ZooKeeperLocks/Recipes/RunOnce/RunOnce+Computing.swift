@@ -15,14 +15,15 @@ extension RunOnce {
     private static let maximumDescriptionLength = 4096
 
     func run(
-        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceJudgement, _ lease: Lease
+        _ compute: (Lease) async throws -> [UInt8], _ evaluator: RunOnceEvaluator, _ lease: Lease
     ) async throws -> [UInt8] {
         while true {
             // The previous holder may already have stored a result.
-            let snapshot = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in try await lookForOwn()
+            let snapshot = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+                try await readResultForWriting()
             }
-            let decision = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in
-                try await judged(snapshot, evaluator)
+            let decision = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+                try await evaluate(snapshot, evaluator)
             }
             if let value = try value(of: decision) { return value }
             let bytes: [UInt8]
@@ -32,7 +33,7 @@ extension RunOnce {
                     throw RunOnceError.tooLarge(path, length: bytes.count, limit: Self.maximumLength)
                 }
             } catch {
-                if options.failure == .share, !Task.isCancelled, !error.saysNoMoreThanCancelled {
+                if options.failure == .share, !Task.isCancelled, !error.isCancellation {
                     // If publishing fails, the waiters compute the result themselves. Either way, rethrow the original
                     // error.
                     _ = try? await publish(.failure(Self.description(of: error)), replacing: snapshot, lease)
@@ -54,7 +55,7 @@ extension RunOnce {
     ///
     /// - Returns: `false` if the result was invalidated during the computation.
     private func publish(
-        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceView, _ lease: Lease
+        _ kind: RunOnceRecord.Kind, replacing snapshot: RunOnceSnapshot, _ lease: Lease
     ) async throws(LockError) -> Bool {
         let run = RandomUUID.next()
         let record = RunOnceRecord(kind, run: run, owner: .current(label: options.label)).data
@@ -74,7 +75,7 @@ extension RunOnce {
             try lease.checkHeld()
             let begin = ContinuousClock.now
             do throws(ZooKeeperError) {
-                noteTime(of: try await client.commit(transaction), sentAt: begin)
+                recordTimestamp(of: try await client.commit(transaction), sentAt: begin)
                 return true
             } catch {
                 switch (error.code, error.failedOperation) {
@@ -83,7 +84,9 @@ extension RunOnce {
                     throw .lost(lease.path, .nodeDeleted, token: lease.fencingToken)
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
                     // An earlier attempt may have stored this result even though its response was lost.
-                    let found = try await ask(.whileHeld(lease)) { () async throws(ZooKeeperError) in try await look() }
+                    let found = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in
+                        try await readResult()
+                    }
                     return found.record?.run == run
                 default:
                     // Count only requests that were sent, because an unsent request cannot have caused the loss.

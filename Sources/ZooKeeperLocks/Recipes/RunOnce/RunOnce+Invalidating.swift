@@ -22,8 +22,8 @@ extension RunOnce {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         while true {
             do throws(ZooKeeperError) {
-                return try await ZooKeeperClient.answering(by: deadline) { () async throws(ZooKeeperError) in
-                    let snapshot = try await lookForOwn()
+                return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
+                    let snapshot = try await readResultForWriting()
                     // An earlier attempt wrote this record, but its response was lost.
                     if snapshot.record?.run == run { return }
                     if snapshot.exists {

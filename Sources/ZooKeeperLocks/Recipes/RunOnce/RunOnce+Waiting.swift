@@ -2,21 +2,21 @@ import ZooKeeper
 
 /// Waits concurrently for a result and for the lock, whichever comes first.
 extension RunOnce {
-    enum Role: Sendable {
-        case computes(Lease)
-        case over(RunOnceJudgement.Verdict)
+    enum WaitOutcome: Sendable {
+        case lockAcquired(Lease)
+        case resolved(RunOnceEvaluator.Decision)
     }
 
     private enum WaitEvent: Sendable {
         case lock(Result<Lease, LockError>)
         /// `nil` if the result cannot be watched. The wait for the lock continues in that case.
-        case result(RunOnceJudgement.Verdict?)
+        case result(RunOnceEvaluator.Decision?)
     }
 
-    func role(
-        _ evaluator: RunOnceJudgement, within timeout: Duration?, file: String, line: Int
-    ) async throws(LockError) -> Role {
-        let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<Role, LockError> in
+    func waitForResultOrLock(
+        _ evaluator: RunOnceEvaluator, within timeout: Duration?, file: String, line: Int
+    ) async throws(LockError) -> WaitOutcome {
+        let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
                 do throws(LockError) {
                     return .lock(.success(try await lock.acquire(timeout: timeout, file: file, line: line)))
@@ -31,11 +31,11 @@ extension RunOnce {
                     return .result(nil)
                 }
             }
-            var role: Result<Role, LockError>?
+            var role: Result<WaitOutcome, LockError>?
             for await event in group {
                 switch event {
-                case .result(let decision?) where role == nil: role = .success(.over(decision))
-                case .lock(let lease) where role == nil: role = lease.map { .computes($0) }
+                case .result(let decision?) where role == nil: role = .success(.resolved(decision))
+                case .lock(let lease) where role == nil: role = lease.map { .lockAcquired($0) }
                 // The lock was granted, but the result arrived first.
                 case .lock(.success(let lease)): await lease.release()
                 case .lock, .result: break
@@ -48,14 +48,15 @@ extension RunOnce {
     }
 
     /// Waits for a new result or a shared failure.
-    private func waitForResult(_ evaluator: RunOnceJudgement) async throws(ZooKeeperError) -> RunOnceJudgement.Verdict {
+    private func waitForResult(_ evaluator: RunOnceEvaluator) async throws(ZooKeeperError) -> RunOnceEvaluator.Decision
+    {
         var cursor = ChangeCursor()
         var evaluator = evaluator
         let outcome = try await cursor.next(&evaluator) { evaluator async throws(ZooKeeperError) in
             while true {
                 do throws(ZooKeeperError) {
                     let (data, stat, watch) = try await client.getAndWatch(result)
-                    let decision = evaluator.verdict(on: RunOnceView(data, stat), isOver: true)
+                    let decision = evaluator.decision(for: RunOnceSnapshot(data, stat), isExpired: true)
                     return (decision == .compute ? nil : decision, watch)
                 } catch {
                     guard error.code == .noNode else { throw error }

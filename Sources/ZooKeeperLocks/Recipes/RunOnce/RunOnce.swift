@@ -134,18 +134,20 @@ public struct RunOnce: Sendable {
                     detail: "timeout must not be negative, but is \(timeout); pass zero to avoid waiting"))
         }
         let begin = ContinuousClock.now
-        let retry = Patience(timeout)
-        let snapshot = try await ask(retry) { () async throws(ZooKeeperError) in try await lookForOwn() }
-        let evaluator = RunOnceJudgement(timeToLive: options.timeToLive, baseline: snapshot.zxid)
-        let decision = try await ask(retry) { () async throws(ZooKeeperError) in
-            try await judged(snapshot, evaluator)
+        let retry = RetryDeadline(timeout)
+        let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in try await readResultForWriting() }
+        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+        let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
+            try await evaluate(snapshot, evaluator)
         }
         if let value = try value(of: decision) { return value }
         while true {
-            switch try await role(evaluator, within: timeout?.rest(since: begin), file: file, line: line) {
-            case .over(let decision):
+            switch try await waitForResultOrLock(
+                evaluator, within: timeout?.remaining(since: begin), file: file, line: line)
+            {
+            case .resolved(let decision):
                 if let value = try value(of: decision) { return value }
-            case .computes(let lease):
+            case .lockAcquired(let lease):
                 var result: [UInt8]?
                 do {
                     return try await lease.run(
@@ -172,13 +174,13 @@ public struct RunOnce: Sendable {
     /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to read the result, or one
     ///   of the errors common to all requests.
     public func current() async throws(ZooKeeperError) -> [UInt8]? {
-        let snapshot = try await look()
-        let evaluator = RunOnceJudgement(timeToLive: options.timeToLive, baseline: snapshot.zxid)
-        guard case .value(let bytes) = try await judged(snapshot, evaluator) else { return nil }
+        let snapshot = try await readResult()
+        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+        guard case .value(let bytes) = try await evaluate(snapshot, evaluator) else { return nil }
         return bytes
     }
 
-    func value(of decision: RunOnceJudgement.Verdict) throws -> [UInt8]? {
+    func value(of decision: RunOnceEvaluator.Decision) throws -> [UInt8]? {
         switch decision {
         case .value(let bytes): return bytes
         case .failure(let description, let owner):

@@ -14,7 +14,7 @@ extension RunOnceError: CustomStringConvertible {
         switch self {
         case .failed(let path, let description, let owner):
             "run once \(path): the computation failed"
-                + (owner.map { " in \($0)" } ?? "") + ": \(description.plain)"
+                + (owner.map { " in \($0)" } ?? "") + ": \(description.sanitized)"
         case .tooLarge(let path, let length, let limit):
             "run once \(path): the result is \(length) bytes, which exceeds the limit of \(limit) bytes; "
                 + "store the data elsewhere and return its location"

@@ -43,7 +43,7 @@ public struct DistributedSemaphore: Sendable {
     public let permits: Int
     /// The options that the semaphore was created with.
     public let options: Options
-    private let queue: QueueEntrance
+    private let queue: LockQueue
     /// Set during a rolling update, when the path may still store a different number of permits.
     var transition: PermitTransition?
 
@@ -71,7 +71,7 @@ public struct DistributedSemaphore: Sendable {
             throw makeError(
                 .invalidArgument, "`naming` must be `.curator`, because no other library has a compatible semaphore")
         }
-        queue = try QueueEntrance(
+        queue = try LockQueue(
             path, client: client, configuration: QueueConfiguration(options), policy: .permits(1, of: permits),
             operation: "semaphore")
         guard options.acl.contains(where: { $0.permissions.contains(.write) }) else {
@@ -121,12 +121,12 @@ public struct DistributedSemaphore: Sendable {
         {
             var policy = queue.policy
             policy.held = held
-            queue = QueueEntrance(queue, policy: policy)
+            queue = LockQueue(queue, policy: policy)
         }
         guard let transition else {
             return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
         }
-        try queue.check(timeout)
+        try queue.validate(timeout: timeout)
         return try await transition.acquire(
             count, queue, timeout: timeout, onPosition: onPosition, file: file, line: line)
     }
@@ -200,28 +200,28 @@ public struct DistributedSemaphore: Sendable {
 
     func joinOrAcquire(
         _ count: Int, timeout: Duration?, file: String, line: Int
-    ) async throws(LockError) -> QueueEntrance.BodyLease {
+    ) async throws(LockError) -> LockQueue.BodyLease {
         let begin = ContinuousClock.now
         var queue = try queue(for: count)
         // During a rolling update, the path may have fewer permits than this process specifies.
         if let transition, options.isReentrant {
             let available = try await transition.available(queue, timeout: timeout)
-            queue = QueueEntrance(queue, policy: .permits(count, of: available))
+            queue = LockQueue(queue, policy: .permits(count, of: available))
         }
-        return try await queue.joinOrAcquire(timeout: timeout?.rest(since: begin), file: file, line: line) {
+        return try await queue.joinOrAcquire(timeout: timeout?.remaining(since: begin), file: file, line: line) {
             remaining, outer async throws(LockError) in
             try await acquire(count, inside: outer, timeout: remaining, onPosition: nil, file: file, line: line)
         }
     }
 
-    private func queue(for count: Int) throws(LockError) -> QueueEntrance {
+    private func queue(for count: Int) throws(LockError) -> LockQueue {
         guard (1...permits).contains(count) else {
             throw .session(
                 ZooKeeperError(
                     .invalidArgument, operation: "acquire", path: path,
                     detail: "the number of permits to acquire must be between 1 and \(permits), but is \(count)"))
         }
-        return count == 1 ? queue : QueueEntrance(queue, policy: .permits(count, of: permits))
+        return count == 1 ? queue : LockQueue(queue, policy: .permits(count, of: permits))
     }
 }
 

@@ -27,7 +27,7 @@ final class HeldKeys: Sendable {
     static func enclosing(in lock: StripedLock) -> [HeldKeys] {
         RunningBody.enclosing.compactMap { enclosing in
             guard enclosing.awaitsCurrentTask, enclosing.body.belongs(to: lock.client),
-                let held = enclosing.body.holder as? HeldKeys, held.path == lock.path, !held.lease.isGivenBack
+                let held = enclosing.body.holder as? HeldKeys, held.path == lock.path, !held.lease.isLockReleased
             else { return nil }
             return held
         }
@@ -51,7 +51,7 @@ final class HeldKeys: Sendable {
     ///
     /// - Returns: `nil` if the lease has been released in the meantime.
     func join(_ keys: [String], timeout: Duration?, file: String, line: Int) async throws(LockError) -> HeldKeys? {
-        let queue = lease.contender.entrance
+        let queue = lease.contender.lockQueue
         let outer = scope.withLock { scope in
             let outer = scope ?? ReentrantScope(lease, of: queue, within: nil)
             scope = outer
@@ -65,7 +65,7 @@ final class HeldKeys: Sendable {
     func run<R>(
         _ body: (Lease) async throws -> sending R, isolation: isolated (any Actor)?
     ) async throws -> sending R {
-        defer { joinedScope?.leaveOuter() }
+        defer { joinedScope?.leaveEnclosingScope() }
         return try await lease.run(body, holding: self, isolation: isolation)
     }
 }

@@ -127,12 +127,12 @@ public struct StripedLock: Sendable {
             } catch {
                 throw .session(error)
             }
-            let remaining = timeout?.rest(since: begin)
+            let remaining = timeout?.remaining(since: begin)
             do throws(LockError) {
                 return try await lock.acquire(timeout: remaining, onPosition: onPosition, file: file, line: line)
             } catch {
                 guard let transition, case .stripesDisagree(_, _, let found) = error else { throw error }
-                guard transition.learn(found, after: layout) else {
+                guard transition.update(found, after: layout) else {
                     throw .stripesDisagree(path, expected: self.layout, found: found)
                 }
             }
@@ -258,13 +258,13 @@ public struct StripedLock: Sendable {
         let begin = ContinuousClock.now
         let enclosing = HeldKeys.enclosing(in: self)
         // The layout cannot change while a stripe is held.
-        if let held = enclosing.last { _ = transition?.learn(held.layout, after: current) }
+        if let held = enclosing.last { _ = transition?.update(held.layout, after: current) }
         if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),
             outer.layout == current, let joined = try await outer.join(keys, timeout: timeout, file: file, line: line)
         {
             return joined
         }
-        let lease = try await acquire(keys, timeout: timeout?.rest(since: begin), file: file, line: line)
+        let lease = try await acquire(keys, timeout: timeout?.remaining(since: begin), file: file, line: line)
         return HeldKeys(keys, at: path, layout: current, lease: lease)
     }
 }

@@ -9,9 +9,9 @@ struct MemoryClient {
     }
 
     /// A notification to deliver to the session. Notifications are delivered in order.
-    enum News {
-        case link(Session.LinkChange)
-        case answer(RequestID, Result<Reply, Refusal>)
+    enum SessionNotification {
+        case link(Session.ConnectionChange)
+        case response(RequestID, Result<Reply, TransportError>)
         case event(WatchID, WatchEvent)
     }
 
@@ -26,9 +26,9 @@ struct MemoryClient {
     private(set) var connection: ConnectionID?
     private(set) var isConnected = false
     /// Whether the session has expired or failed to authenticate, in which case it must not reconnect.
-    private(set) var isOver = false
+    private(set) var hasEnded = false
     /// Whether to drop the response to the next write, as requested by a test.
-    var losesNextWrite = false
+    var dropsNextWriteReply = false
 
     private var pendingRequests: [Int: PendingRequest] = [:]
     private var lastNumber = 0
@@ -61,7 +61,7 @@ struct MemoryClient {
             authenticating.append(id)
             return .authenticate(credential)
         }
-        guard let serverRequest = ServerRequest(request, below: root) else { return nil }
+        guard let serverRequest = ServerRequest(request, chroot: root) else { return nil }
         lastNumber += 1
         pendingRequests[lastNumber] = PendingRequest(id: id, request: serverRequest, watch: request.watch)
         return .request(number: lastNumber, serverRequest)
@@ -72,49 +72,52 @@ struct MemoryClient {
     /// Handles a packet from the server.
     ///
     /// - Returns: The notifications for the session, and the packets to send immediately.
-    mutating func receive(_ packet: ServerPacket) -> (notifications: [News], packets: [ClientPacket]) {
+    mutating func receive(_ packet: ServerPacket) -> (notifications: [SessionNotification], packets: [ClientPacket]) {
         switch packet {
         case .connected(let id, let timeout): return connected(id, timeout)
         case .expired:
-            isOver = true
-            return (lose() + [.link(.expired)], [])
+            hasEnded = true
+            return (disconnect() + [.link(.expired)], [])
         case .closed:
-            return (lose(), [])
+            return (disconnect(), [])
         case .authenticated(let isAccepted):
             guard !authenticating.isEmpty else { return ([], []) }
             let id = authenticating.removeFirst()
-            let result: Result<Reply, Refusal> =
-                isAccepted ? .success(.done) : .failure(Refusal(code: .authenticationFailed, mayBeExecuted: true))
-            isOver = isOver || !isAccepted
-            return ((id.map { [.answer($0, result)] } ?? []) + (isAccepted ? [] : [.link(.authenticationFailed)]), [])
-        case .answer(let number, let zxid, let result):
+            let result: Result<Reply, TransportError> =
+                isAccepted
+                ? .success(.done) : .failure(TransportError(code: .authenticationFailed, mayBeExecuted: true))
+            hasEnded = hasEnded || !isAccepted
+            return ((id.map { [.response($0, result)] } ?? []) + (isAccepted ? [] : [.link(.authenticationFailed)]), [])
+        case .response(let number, let zxid, let result):
             lastZxid = max(lastZxid, zxid)
             guard let request = pendingRequests.removeValue(forKey: number) else { return ([], []) }
             if let watch = request.watch { watches.add(watch, for: request.request, result) }
-            return ([.answer(request.id, result.map { $0.seen(from: root) })], [])
+            return ([.response(request.id, result.map { $0.relative(to: root) })], [])
         case .event(let event):
-            let relativeEvent = WatchEvent(event.kind, path: event.path.seen(from: root))
+            let relativeEvent = WatchEvent(event.kind, path: event.path.relative(to: root))
             return (watches.take(event).map { .event($0, relativeEvent) }, [])
         case .pong, .watchesSet:
             return ([], [])
         }
     }
 
-    private mutating func connected(_ id: Int64, _ timeout: Int64) -> (notifications: [News], packets: [ClientPacket]) {
+    private mutating func connected(_ id: Int64, _ timeout: Int64) -> (
+        notifications: [SessionNotification], packets: [ClientPacket]
+    ) {
         sessionID = id
         isConnected = true
         authenticating = credentials.map { _ in nil }
         var packets = credentials.map(ClientPacket.authenticate)
         if let packet = watches.packet(lastZxid: lastZxid) { packets.append(.setWatches(packet)) }
         // This address is reserved for documentation, so it cannot belong to a real server.
-        let change = Session.LinkChange.connected(
+        let change = Session.ConnectionChange.connected(
             sessionID: id, timeout: .milliseconds(timeout), server: "192.0.2.1:2181")
         return ([.link(change)], packets)
     }
 
     /// Returns whether a pending request modifies the tree. Check-only transactions, which lock holders send
     /// automatically as heartbeats, do not count.
-    func changesTree(_ number: Int) -> Bool {
+    func modifiesTree(_ number: Int) -> Bool {
         guard let request = pendingRequests[number]?.request else { return false }
         guard case .commit(let operations) = request else { return request.isWrite }
         return !operations.allSatisfy { if case .check = $0 { true } else { false } }
@@ -122,27 +125,27 @@ struct MemoryClient {
 
     /// Drops the connection and returns the resulting notifications: first the disconnect, then a failure for each
     /// pending request.
-    mutating func lose() -> [News] {
+    mutating func disconnect() -> [SessionNotification] {
         let wasConnected = isConnected
         connection = nil
         isConnected = false
         let lost = pendingRequests.sorted { $0.key < $1.key }.map(\.value.id) + authenticating.compactMap { $0 }
         pendingRequests = [:]
         authenticating = []
-        let error = Refusal(code: .connectionLost, mayBeExecuted: true)
-        return (wasConnected ? [.link(.disconnected)] : []) + lost.map { .answer($0, .failure(error)) }
+        let error = TransportError(code: .connectionLost, mayBeExecuted: true)
+        return (wasConnected ? [.link(.disconnected)] : []) + lost.map { .response($0, .failure(error)) }
     }
 }
 
 extension Reply {
     /// Returns the reply with every path made relative to the chroot.
-    fileprivate func seen(from root: NodePath) -> Reply {
+    fileprivate func relative(to root: NodePath) -> Reply {
         switch self {
-        case .created(let path, let stat): .created(path.seen(from: root), stat)
+        case .created(let path, let stat): .created(path.relative(to: root), stat)
         case .committed(let results):
             .committed(
                 results.map { result in
-                    if case .created(let path) = result { .created(path.seen(from: root)) } else { result }
+                    if case .created(let path) = result { .created(path.relative(to: root)) } else { result }
                 })
         case .done, .data, .stat, .children, .acl: self
         }

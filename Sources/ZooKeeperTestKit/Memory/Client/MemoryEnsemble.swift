@@ -74,12 +74,12 @@ public final class MemoryEnsemble: Sendable {
         var configuration = EnsembleModel.Configuration()
         configuration.tick = max(1, tickTime.bounded.milliseconds)
         configuration.existsNeedsRead = existsNeedsRead
-        configuration.cleaningInterval = max(1, containerCheckInterval.bounded.milliseconds)
+        configuration.containerCheckInterval = max(1, containerCheckInterval.bounded.milliseconds)
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         configuration.startTime = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
         // Start session IDs at a random offset, so that another ensemble's client is not mistaken for one of ours.
-        configuration.earlierSessions = .random(in: 0..<1 << 40)
+        configuration.sessionIDOffset = .random(in: 0..<1 << 40)
         runtime = MemoryRuntime(configuration)
     }
 
@@ -160,14 +160,14 @@ public final class MemoryEnsemble: Sendable {
     ///
     /// - Throws: The same errors as ``expireSession(of:)``.
     public func disconnect(_ client: ZooKeeperClient) async throws(ZooKeeperError) {
-        try await change("disconnect", client) { $0.cutOff($1) }
+        try await change("disconnect", client) { $0.disconnect($1) }
     }
 
     /// Allows `client` to connect again after ``disconnect(_:)``.
     ///
     /// - Throws: The same errors as ``expireSession(of:)``.
     public func reconnect(_ client: ZooKeeperClient) async throws(ZooKeeperError) {
-        try await change("reconnect", client) { $0.letConnect($1) }
+        try await change("reconnect", client) { $0.reconnect($1) }
     }
 
     /// Drops the response to the next write from `client`, not counting transactions that contain only checks. The
@@ -176,7 +176,7 @@ public final class MemoryEnsemble: Sendable {
     ///
     /// - Throws: The same errors as ``expireSession(of:)``.
     public func dropNextReply(of client: ZooKeeperClient) async throws(ZooKeeperError) {
-        try await change("drop", client) { $0.loseNextWrite(of: $1) }
+        try await change("drop", client) { $0.dropNextWriteReply(of: $1) }
     }
 
     /// Moves the servers' wall clock forward, or backward if `change` is negative.

@@ -49,20 +49,20 @@ final class MemoryRuntime: Sendable {
     private func run(_ body: @Sendable (inout MemoryState) -> Void) {
         let elapsed = (ContinuousClock.now - start).milliseconds
         let notifications = state.withLock { state in
-            state.pass(until: elapsed)
+            state.advance(until: elapsed)
             body(&state)
-            state.settle()
-            return state.takeNews()
+            state.deliverAll()
+            return state.takeNotifications()
         }
         for (session, notification) in notifications {
             switch notification {
-            case .link(let change): session.linkChanged(change)
-            case .answer(let id, let result): session.complete(id, result)
+            case .link(let change): session.connectionChanged(change)
+            case .response(let id, let result): session.complete(id, result)
             case .event(let id, let event): session.fired(id, event.kind)
             }
         }
         // Reconnect in a later step, after the sessions have been notified of the connection loss.
-        let needsConnections = state.withLock { $0.wantsConnections }
+        let needsConnections = state.withLock { $0.needsConnections }
         if needsConnections { schedule { $0.connectAll() } }
     }
 

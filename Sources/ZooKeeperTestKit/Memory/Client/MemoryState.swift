@@ -7,7 +7,7 @@ struct MemoryState {
     /// The `owner` clientNumbers of the clients that a test has disconnected. None of their sessions may connect.
     private var disconnectedOwners: Set<Int> = []
     private var clientNumbers: [ConnectionID: Int] = [:]
-    private var notifications: [(Session, MemoryClient.News)] = []
+    private var notifications: [(Session, MemoryClient.SessionNotification)] = []
     private let startTime: Int64
 
     init(_ model: EnsembleModel) {
@@ -22,13 +22,13 @@ struct MemoryState {
 
     /// Advances the clock. Connected clients keep sending pings during the interval, so their sessions survive even if
     /// this process falls behind.
-    mutating func pass(until elapsed: Int64) {
+    mutating func advance(until elapsed: Int64) {
         let end = startTime + elapsed
         while model.nextDue <= end {
             for connection in clientNumbers.keys { model.send(.ping, on: connection) }
-            settle()
+            deliverAll()
             model.advance(to: model.nextDue)
-            settle()
+            deliverAll()
         }
         model.advance(to: end)
     }
@@ -50,7 +50,7 @@ struct MemoryState {
         guard let client = clients[number] else { return }
         if let connection = client.connection, client.isConnected {
             model.send(.request(number: 0, .closeSession), on: connection)
-            settle()
+            deliverAll()
         }
         if let connection = clients[number]?.connection { forget(connection) }
         clients[number] = nil
@@ -59,8 +59,8 @@ struct MemoryState {
     mutating func submit(_ request: Request, _ id: RequestID, from number: Int) {
         guard let client = clients[number] else { return }
         guard let packet = clients[number]?.packet(request, id), let connection = client.connection else {
-            let error = Refusal(code: .connectionLost, mayBeExecuted: true)
-            notifications.append((client.session, .answer(id, .failure(error))))
+            let error = TransportError(code: .connectionLost, mayBeExecuted: true)
+            notifications.append((client.session, .response(id, .failure(error))))
             return
         }
         model.send(packet, on: connection)
@@ -68,8 +68,8 @@ struct MemoryState {
 
     // MARK: Connections
 
-    var wantsConnections: Bool {
-        clients.values.contains { $0.connection == nil && !disconnectedOwners.contains($0.owner) && !$0.isOver }
+    var needsConnections: Bool {
+        clients.values.contains { $0.connection == nil && !disconnectedOwners.contains($0.owner) && !$0.hasEnded }
     }
 
     mutating func connectAll() {
@@ -78,7 +78,7 @@ struct MemoryState {
 
     private mutating func connect(_ number: Int) {
         guard let client = clients[number], client.connection == nil, !disconnectedOwners.contains(client.owner),
-            !client.isOver,
+            !client.hasEnded,
             let connection = model.open(with: MemberID(0)),
             let packet = clients[number]?.connecting(over: connection)
         else { return }
@@ -94,21 +94,21 @@ struct MemoryState {
     private mutating func dropConnection(_ number: Int) {
         guard let connection = clients[number]?.connection, let session = clients[number]?.session else { return }
         forget(connection)
-        notifications += (clients[number]?.lose() ?? []).map { (session, $0) }
+        notifications += (clients[number]?.disconnect() ?? []).map { (session, $0) }
     }
 
     // MARK: Messages
 
     /// Delivers messages until none remain in flight.
-    mutating func settle() {
+    mutating func deliverAll() {
         while let link = model.deliverable.first {
             guard let packet = model.deliver(link), case .toClient(let connection) = link,
                 let number = clientNumbers[connection], let session = clients[number]?.session
             else { continue }
-            if case .answer(let request, _, _) = packet, clients[number]?.losesNextWrite == true,
-                clients[number]?.changesTree(request) == true
+            if case .response(let request, _, _) = packet, clients[number]?.dropsNextWriteReply == true,
+                clients[number]?.modifiesTree(request) == true
             {
-                clients[number]?.losesNextWrite = false
+                clients[number]?.dropsNextWriteReply = false
                 dropConnection(number)
                 continue
             }
@@ -119,7 +119,7 @@ struct MemoryState {
         }
     }
 
-    mutating func takeNews() -> [(Session, MemoryClient.News)] {
+    mutating func takeNotifications() -> [(Session, MemoryClient.SessionNotification)] {
         defer { notifications = [] }
         return notifications
     }
@@ -129,7 +129,7 @@ struct MemoryState {
     /// Returns the number of the client that owns the session.
     private func number(of session: Int64) -> Int? {
         // Session ID 0 means that a client has never connected, so it identifies no client.
-        session == 0 ? nil : clients.first { $0.value.sessionID == session && !$0.value.isOver }?.key
+        session == 0 ? nil : clients.first { $0.value.sessionID == session && !$0.value.hasEnded }?.key
     }
 
     mutating func expire(_ session: Int64) -> Bool {
@@ -138,29 +138,29 @@ struct MemoryState {
         // either.
         dropConnection(number)
         model.expire(session)
-        settle()
+        deliverAll()
         // Reconnecting in the same step delivers the expiry to the client before the test continues.
         connect(number)
         return true
     }
 
-    mutating func cutOff(_ session: Int64) -> Bool {
+    mutating func disconnect(_ session: Int64) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
         disconnectedOwners.insert(owner)
         dropConnection(number)
         return true
     }
 
-    mutating func letConnect(_ session: Int64) -> Bool {
+    mutating func reconnect(_ session: Int64) -> Bool {
         guard let number = number(of: session), let owner = clients[number]?.owner else { return false }
         disconnectedOwners.remove(owner)
         connect(number)
         return true
     }
 
-    mutating func loseNextWrite(of session: Int64) -> Bool {
+    mutating func dropNextWriteReply(of session: Int64) -> Bool {
         guard let number = number(of: session) else { return false }
-        clients[number]?.losesNextWrite = true
+        clients[number]?.dropsNextWriteReply = true
         return true
     }
 }

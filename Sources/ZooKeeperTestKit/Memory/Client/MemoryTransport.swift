@@ -27,9 +27,9 @@ final class MemoryTransport: Transport {
     /// Always `false`, meaning "unknown", because the connection state is owned by another thread.
     var hasNoConnection: Bool { false }
 
-    func submit(_ request: Request, _ id: RequestID) -> Refusal? {
-        if isClosed.withLock({ $0 }) { return Refusal(code: .closed, mayBeExecuted: false) }
-        if !request.isSupportedByCClient { return Refusal(code: .unimplemented, mayBeExecuted: false) }
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
+        if isClosed.withLock({ $0 }) { return TransportError(code: .closed, mayBeExecuted: false) }
+        if !request.isSupportedByCClient { return TransportError(code: .unimplemented, mayBeExecuted: false) }
         let number = number
         runtime.schedule { $0.submit(request, id, from: number) }
         return nil

@@ -77,10 +77,10 @@ extension EnsembleModel {
     ) {
         guard connection.session != 0 else { return close(id) }
         if request.isWrite {
-            connections[id]?.pending.append(.underway(number: number))
+            connections[id]?.pending.append(.inFlight(number: number))
             forward(request, of: connection.session, number: number, on: id)
         } else if request == .sync {
-            connections[id]?.pending.append(.underway(number: number))
+            connections[id]?.pending.append(.inFlight(number: number))
             let origin = LoggedChange.Origin(connection: id, number: number)
             if let leader = members[connection.member]?.leader {
                 send(.sync(origin), from: connection.member, to: leader)
@@ -89,7 +89,7 @@ extension EnsembleModel {
             }
         } else {
             connections[id]?.pending.append(.read(number: number, request))
-            answerReads(on: id)
+            respondToReads(on: id)
         }
     }
 
@@ -106,7 +106,7 @@ extension EnsembleModel {
     }
 
     /// Responds to the reads that are not queued behind a pending write, using the state that the member has applied.
-    mutating func answerReads(on id: ConnectionID) {
+    mutating func respondToReads(on id: ConnectionID) {
         while let connection = connections[id], case .read(let number, let request)? = connection.pending.first {
             guard let tree = members[connection.member]?.tree else { return }
             connections[id]?.pending.removeFirst()
@@ -118,18 +118,18 @@ extension EnsembleModel {
             case .failure(let error) where error.code == .notAuthorized: break
             case .failure: members[connection.member]?.watches.add(request, for: id, found: false)
             }
-            send(.answer(number: number, zxid: tree.lastZxid, result), on: id)
+            send(.response(number: number, zxid: tree.lastZxid, result), on: id)
         }
     }
 
     /// Sends the response to a completed write or `sync`.
-    mutating func answer(_ origin: LoggedChange.Origin, zxid: Int64, _ result: Result<Reply, Refusal>) {
+    mutating func respond(to origin: LoggedChange.Origin, zxid: Int64, _ result: Result<Reply, TransportError>) {
         let id = origin.connection
-        guard case .underway(origin.number)? = connections[id]?.pending.first else { return }
+        guard case .inFlight(origin.number)? = connections[id]?.pending.first else { return }
         connections[id]?.pending.removeFirst()
         if case .failure(let error) = result, error.code == .sessionMoved { return close(id) }
-        send(.answer(number: origin.number, zxid: zxid, result), on: id)
-        answerReads(on: id)
+        send(.response(number: origin.number, zxid: zxid, result), on: id)
+        respondToReads(on: id)
     }
 
     /// Records that a member has received a packet from a session.

@@ -3,23 +3,23 @@ extension EnsembleModel {
     // MARK: The network between members
 
     /// Partitions two members from each other until ``heal()``. In-flight messages are held, not dropped.
-    package mutating func cut(_ one: MemberID, _ other: MemberID) {
+    package mutating func partition(_ one: MemberID, _ other: MemberID) {
         guard one != other else { return }
-        cuts.insert([min(one, other), max(one, other)])
+        partitions.insert([min(one, other), max(one, other)])
     }
 
     /// Partitions a member from all others. It keeps serving its clients until it times out waiting for the leader's
     /// pings or, if it is the leader, for its followers.
     package mutating func isolate(_ member: MemberID) {
-        for other in members.keys { cut(member, other) }
+        for other in members.keys { partition(member, other) }
     }
 
     package mutating func heal() {
-        cuts = []
+        partitions = []
     }
 
-    func reach(_ one: MemberID, _ other: MemberID) -> Bool {
-        one == other || !cuts.contains([min(one, other), max(one, other)])
+    func canReach(_ one: MemberID, _ other: MemberID) -> Bool {
+        one == other || !partitions.contains([min(one, other), max(one, other)])
     }
 
     /// Closes the connection between two members and drops its in-flight messages.
@@ -31,26 +31,26 @@ extension EnsembleModel {
     // MARK: Members
 
     /// Makes a member stop leading or following, and closes its client connections.
-    package mutating func leave(_ member: MemberID) {
+    package mutating func stopServing(_ member: MemberID) {
         guard members[member]?.isServing == true else { return }
         members[member]?.role = .looking
         members[member]?.touched = []
-        members[member]?.relays = []
+        members[member]?.delayedPingResponses = []
         for other in members.keys { unlink(member, other) }
         for (id, connection) in connections.sorted(by: { $0.key < $1.key }) where connection.member == member {
             close(id)
         }
         for other in members.keys {
             // The other members notice the closed connection immediately, unless they are partitioned from this one.
-            guard other != member, reach(other, member) else { continue }
-            if members[other]?.leader == member { leave(other) }
+            guard other != member, canReach(other, member) else { continue }
+            if members[other]?.leader == member { stopServing(other) }
             withLeadership(of: other) { $0.followers[member] = nil }
         }
     }
 
     /// Simulates a crash of the member's process. Its transaction log survives.
     package mutating func crash(_ member: MemberID) {
-        leave(member)
+        stopServing(member)
         members[member]?.role = .down
     }
 
@@ -70,7 +70,7 @@ extension EnsembleModel {
     package mutating func elect(_ candidate: MemberID) -> Bool {
         guard let end = members[candidate]?.lastLogged, members[candidate]?.role == .looking else { return false }
         let voters = members.keys.sorted().filter {
-            members[$0]?.role == .looking && reach($0, candidate) && (members[$0]?.lastLogged ?? .max) <= end
+            members[$0]?.role == .looking && canReach($0, candidate) && (members[$0]?.lastLogged ?? .max) <= end
         }
         guard voters.count >= configuration.quorum else { return false }
         epoch += 1
@@ -82,7 +82,8 @@ extension EnsembleModel {
         members[candidate]?.role = .leading(
             Leadership(
                 prepared: tree, lastProposed: epoch << 32, sessions: sessions,
-                nextPing: now + max(1, configuration.tick / 2), nextCleaning: now + configuration.cleaningInterval))
+                nextPing: now + max(1, configuration.tick / 2),
+                nextContainerCheck: now + configuration.containerCheckInterval))
         for voter in voters where voter != candidate { join(voter) }
         return true
     }
@@ -94,7 +95,7 @@ extension EnsembleModel {
     package mutating func join(_ member: MemberID) -> Bool {
         guard members[member]?.role == .looking else { return false }
         // A previous leader may not know yet that it has been replaced, so choose the most recent one.
-        let leaders = members.keys.filter { members[$0]?.leadership != nil && reach($0, member) }
+        let leaders = members.keys.filter { members[$0]?.leadership != nil && canReach($0, member) }
         guard
             let leader = leaders.max(by: {
                 (members[$0]?.leadership?.lastProposed ?? 0) < (members[$1]?.leadership?.lastProposed ?? 0)

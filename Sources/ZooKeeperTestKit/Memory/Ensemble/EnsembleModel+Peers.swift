@@ -52,15 +52,15 @@ extension EnsembleModel {
         case .ping:
             let touched = members[member]?.touched ?? []
             members[member]?.touched = []
-            guard relayLateness > 0 || members[member]?.relays.isEmpty == false else {
+            guard pingResponseDelay > 0 || members[member]?.delayedPingResponses.isEmpty == false else {
                 return send(.touched(touched), from: member, to: leader)
             }
-            let due = max(now + relayLateness, members[member]?.relays.last?.due ?? now)
-            members[member]?.relays.append(Member.Relay(due: due, sessions: touched))
+            let due = max(now + pingResponseDelay, members[member]?.delayedPingResponses.last?.due ?? now)
+            members[member]?.delayedPingResponses.append(Member.DelayedPingResponse(due: due, sessions: touched))
         case .revalidated(let session, let connection, let timeout):
             finishConnecting(connection, session: session, timeout: timeout)
         case .synced(let origin):
-            answer(origin, zxid: members[member]?.tree.lastZxid ?? 0, .success(.done))
+            respond(to: origin, zxid: members[member]?.tree.lastZxid ?? 0, .success(.done))
         case .request, .acknowledge, .touched, .revalidate, .sync:
             break
         }

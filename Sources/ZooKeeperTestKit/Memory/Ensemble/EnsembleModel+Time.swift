@@ -5,9 +5,9 @@ extension EnsembleModel {
         members.values.lazy.map { member in
             switch member.role {
             case .leading(let leadership):
-                min(leadership.nextPing, leadership.nextCleaning, leadership.sessions.nextExpiry ?? .max)
+                min(leadership.nextPing, leadership.nextContainerCheck, leadership.sessions.nextExpiry ?? .max)
             case .following(_, let heardAt):
-                min(heardAt + configuration.patience + 1, member.relays.first?.due ?? .max)
+                min(heardAt + configuration.syncTimeout + 1, member.delayedPingResponses.first?.due ?? .max)
             case .looking, .down: Int64.max
             }
         }.min() ?? .max
@@ -26,9 +26,9 @@ extension EnsembleModel {
         switch members[member]?.role {
         case .leading: runLeaderTimers(member)
         case .following(let leader, let heardAt):
-            if now - heardAt > configuration.patience { return leave(member) }
-            while let relay = members[member]?.relays.first, relay.due <= now {
-                members[member]?.relays.removeFirst()
+            if now - heardAt > configuration.syncTimeout { return stopServing(member) }
+            while let relay = members[member]?.delayedPingResponses.first, relay.due <= now {
+                members[member]?.delayedPingResponses.removeFirst()
                 send(.touched(relay.sessions), from: member, to: leader)
             }
         case .looking, .down, nil: break
@@ -38,23 +38,23 @@ extension EnsembleModel {
     private mutating func runLeaderTimers(_ leader: MemberID) {
         guard let leadership = members[leader]?.leadership else { return }
         for session in leadership.sessions.overdue(at: now) { expire(session, by: leader) }
-        if leadership.nextCleaning <= now { deleteUnusedNodes(leader) }
+        if leadership.nextContainerCheck <= now { deleteUnusedNodes(leader) }
         guard leadership.nextPing <= now else { return }
         for (follower, heardAt) in leadership.followers.sorted(by: { $0.key < $1.key })
-        where now - heardAt > configuration.patience {
+        where now - heardAt > configuration.syncTimeout {
             withLeadership(of: leader) { $0.followers[follower] = nil }
             unlink(leader, follower)
         }
         let followers = members[leader]?.leadership?.followers.keys.sorted() ?? []
-        guard followers.count + 1 >= configuration.quorum else { return leave(leader) }
+        guard followers.count + 1 >= configuration.quorum else { return stopServing(leader) }
         for follower in followers { send(.ping, from: leader, to: follower) }
-        let next = now + max(1, configuration.tick / 2) + pingLateness
+        let next = now + max(1, configuration.tick / 2) + pingDelay
         withLeadership(of: leader) { $0.nextPing = next }
     }
 
     private mutating func deleteUnusedNodes(_ leader: MemberID) {
-        let next = now + configuration.cleaningInterval
-        withLeadership(of: leader) { $0.nextCleaning = next }
+        let next = now + configuration.containerCheckInterval
+        withLeadership(of: leader) { $0.nextContainerCheck = next }
         for path in members[leader]?.tree.removable(at: now + clockOffset) ?? [] {
             propose(0, by: leader) { leadership, _ in leadership.prepared.prepareRemoval(of: path) }
         }

@@ -27,10 +27,10 @@ extension EnsembleModel {
                 leadership.sessions.markClosing(forwarded.session)
             default:
                 guard leadership.sessions.isOpen(forwarded.session) else {
-                    return .refusal(.server(.sessionExpired))
+                    return .rejection(.server(.sessionExpired))
                 }
                 if let owner = leadership.sessions.entries[forwarded.session]?.owner, owner != member {
-                    return .refusal(.server(.sessionMoved))
+                    return .rejection(.server(.sessionMoved))
                 }
                 // After an election, a session has no owner until its first write.
                 leadership.sessions.setOwner(member, of: forwarded.session)
@@ -72,7 +72,7 @@ extension EnsembleModel {
             for follower in followers ?? [] { send(.commit(zxid: proposal.logged.zxid), from: leader, to: follower) }
             applyProposed(upTo: proposal.logged.zxid, at: leader)
             let behind = members[leader]?.leadership?.outstanding.first?.logged.zxid ?? .max
-            answerSyncs(before: behind, at: leader)
+            respondToSyncs(before: behind, at: leader)
         }
     }
 
@@ -89,25 +89,25 @@ extension EnsembleModel {
         }
     }
 
-    private mutating func notify(_ notification: ServerWatches.Told) {
+    private mutating func notify(_ notification: ServerWatches.AddressedEvent) {
         guard let connection = connections[notification.connection],
             AccessControl.allows(notification.acl, .read, connection.identities)
         else { return }
         send(.event(notification.event), on: notification.connection)
     }
 
-    private mutating func finish(_ logged: LoggedChange, _ result: Result<Reply, Refusal>, at member: MemberID) {
+    private mutating func finish(_ logged: LoggedChange, _ result: Result<Reply, TransportError>, at member: MemberID) {
         let origin = logged.origin.flatMap { connections[$0.connection]?.member == member ? $0 : nil }
         switch logged.change {
         case .openSession(let timeout):
             if let origin { finishConnecting(origin.connection, session: logged.session, timeout: timeout) }
         case .closeSession:
-            if let origin { answer(origin, zxid: logged.zxid, result) }
+            if let origin { respond(to: origin, zxid: logged.zxid, result) }
             for (id, connection) in connections.sorted(by: { $0.key < $1.key })
             where connection.session == logged.session && connection.member == member { close(id) }
             withLeadership(of: member) { $0.sessions.remove(logged.session) }
         default:
-            if let origin { answer(origin, zxid: logged.zxid, result) }
+            if let origin { respond(to: origin, zxid: logged.zxid, result) }
         }
     }
 
@@ -119,16 +119,16 @@ extension EnsembleModel {
         let leader = leader(of: member)
         let isBehind = withLeadership(of: leader) { leadership in
             guard let last = leadership.outstanding.last?.logged.zxid else { return false }
-            leadership.syncs.append(Leadership.Sync(behind: last, member: member, origin: origin))
+            leadership.syncs.append(Leadership.Sync(afterZxid: last, member: member, origin: origin))
             return true
         }
         if isBehind == false { finishSync(origin, for: member, leader) }
     }
 
-    private mutating func answerSyncs(before zxid: Int64, at leader: MemberID) {
+    private mutating func respondToSyncs(before zxid: Int64, at leader: MemberID) {
         let ready = withLeadership(of: leader) { leadership in
-            let ready = leadership.syncs.filter { $0.behind < zxid }
-            leadership.syncs.removeAll { $0.behind < zxid }
+            let ready = leadership.syncs.filter { $0.afterZxid < zxid }
+            leadership.syncs.removeAll { $0.afterZxid < zxid }
             return ready
         }
         for sync in ready ?? [] { finishSync(sync.origin, for: sync.member, leader) }
@@ -136,7 +136,7 @@ extension EnsembleModel {
 
     private mutating func finishSync(_ origin: LoggedChange.Origin, for member: MemberID, _ leader: MemberID) {
         if member == leader {
-            answer(origin, zxid: members[member]?.tree.lastZxid ?? 0, .success(.done))
+            respond(to: origin, zxid: members[member]?.tree.lastZxid ?? 0, .success(.done))
         } else {
             send(.synced(origin), from: leader, to: member)
         }

@@ -18,17 +18,17 @@ package struct EnsembleModel: Hashable, Sendable {
         /// The number of ticks without contact after which a leader and a follower disconnect from each other.
         package var syncLimit: Int64 = 5
         /// How often empty containers and expired TTL znodes are deleted.
-        package var cleaningInterval: Int64 = 60_000
+        package var containerCheckInterval: Int64 = 60_000
         package var startTime: Int64 = 0
         /// Whether `exists` requires read permission, as it does on servers starting with 3.7.3, 3.8.4 and 3.9.2.
         package var existsNeedsRead = false
         /// The initial value of the counter that generates session IDs.
-        package var earlierSessions: Int64 = 0
+        package var sessionIDOffset: Int64 = 0
 
         package init() {}
 
         var quorum: Int { members / 2 + 1 }
-        var patience: Int64 { syncLimit * tick }
+        var syncTimeout: Int64 { syncLimit * tick }
     }
 
     package let configuration: Configuration
@@ -39,12 +39,12 @@ package struct EnsembleModel: Hashable, Sendable {
     package internal(set) var connections: [ConnectionID: Connection] = [:]
     package internal(set) var links: [Link: [Message]] = [:]
     /// The pairs of members that are partitioned from each other, each with the smaller number first.
-    package internal(set) var cuts: Set<[MemberID]> = []
+    package internal(set) var partitions: Set<[MemberID]> = []
     /// An extra delay for the leader's pings, in milliseconds. Normally each ping is sent half a tick after the last.
-    package var pingLateness: Int64 = 0
+    package var pingDelay: Int64 = 0
     /// How long a follower waits before responding to a ping, in milliseconds. Requests that it forwards in the
     /// meantime overtake the response.
-    package var relayLateness: Int64 = 0
+    package var pingResponseDelay: Int64 = 0
     var epoch: Int64 = 0
     var lastConnection = 0
     var lastSession: Int64
@@ -53,7 +53,7 @@ package struct EnsembleModel: Hashable, Sendable {
     package init(_ configuration: Configuration = Configuration()) {
         self.configuration = configuration
         now = configuration.startTime
-        lastSession = configuration.earlierSessions
+        lastSession = configuration.sessionIDOffset
         for number in 0..<max(1, configuration.members) { members[MemberID(number)] = Member() }
         elect(MemberID(0))
     }
@@ -67,7 +67,7 @@ package struct EnsembleModel: Hashable, Sendable {
 
     private func isOpen(_ link: Link) -> Bool {
         guard case .between(let from, let to) = link else { return true }
-        return !cuts.contains([min(from, to), max(from, to)])
+        return !partitions.contains([min(from, to), max(from, to)])
     }
 
     /// Delivers the first message of a link.

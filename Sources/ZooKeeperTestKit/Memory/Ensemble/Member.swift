@@ -18,14 +18,14 @@ package struct Member: Hashable, Sendable {
     package internal(set) var proposed: [LoggedChange] = []
     package internal(set) var watches = ServerWatches()
     /// A delayed response to a ping from the leader.
-    struct Relay: Hashable, Sendable {
+    struct DelayedPingResponse: Hashable, Sendable {
         var due: Int64
         var sessions: Set<Int64>
     }
 
     /// The sessions that have contacted this member since the leader's last ping.
     package internal(set) var touched: Set<Int64> = []
-    var relays: [Relay] = []
+    var delayedPingResponses: [DelayedPingResponse] = []
 
     /// The zxid of the last transaction in the member's log.
     package var lastLogged: Int64 { proposed.last?.zxid ?? tree.lastZxid }
@@ -55,7 +55,7 @@ package struct Leadership: Hashable, Sendable {
 
     /// A `sync` that completes once everything proposed before it is committed.
     struct Sync: Hashable, Sendable {
-        var behind: Int64
+        var afterZxid: Int64
         var member: MemberID
         var origin: LoggedChange.Origin
     }
@@ -69,7 +69,7 @@ package struct Leadership: Hashable, Sendable {
     /// The followers, each with the time at which the leader last received a message from it.
     package internal(set) var followers: [MemberID: Int64] = [:]
     var nextPing: Int64
-    var nextCleaning: Int64
+    var nextContainerCheck: Int64
 }
 
 /// A client's connection, as the member sees it.
@@ -77,7 +77,7 @@ package struct Connection: Hashable, Sendable {
     /// A request that awaits its response. Responses are sent in request order, so a read waits for earlier writes.
     enum Pending: Hashable, Sendable {
         /// A write or `sync` that the leader is processing.
-        case underway(number: Int)
+        case inFlight(number: Int)
         case read(number: Int, ServerRequest)
     }
 

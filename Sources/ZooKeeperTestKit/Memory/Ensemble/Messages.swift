@@ -47,7 +47,7 @@ package enum ServerPacket: Hashable, Sendable {
     case pong
     case authenticated(Bool)
     case watchesSet
-    case answer(number: Int, zxid: Int64, Result<Reply, Refusal>)
+    case response(number: Int, zxid: Int64, Result<Reply, TransportError>)
     case event(WatchEvent)
     /// The final packet, which indicates that the member has closed the connection.
     case closed

@@ -27,7 +27,7 @@ package struct Identity: Hashable, Sendable {
 enum AccessControl {
     /// Validates an ACL and returns it as the server stores it: without duplicates, and with `auth` entries replaced by
     /// the creator's identities.
-    static func complete(_ acl: [ACL], _ identities: [Identity]) throws(Refusal) -> [ACL] {
+    static func normalized(_ acl: [ACL], _ identities: [Identity]) throws(TransportError) -> [ACL] {
         var unique: [ACL] = []
         for entry in acl where !unique.contains(entry) { unique.append(entry) }
         guard !unique.isEmpty else { throw .server(.invalidACL) }
@@ -55,7 +55,7 @@ enum AccessControl {
     }
 
     /// - Throws: `notAuthorized` unless the ACL grants at least one of the permissions to one of the identities.
-    static func check(_ acl: [ACL], _ permissions: ACL.Permissions, _ identities: [Identity]) throws(Refusal) {
+    static func check(_ acl: [ACL], _ permissions: ACL.Permissions, _ identities: [Identity]) throws(TransportError) {
         guard allows(acl, permissions, identities) else { throw .server(.notAuthorized) }
     }
 
@@ -73,7 +73,7 @@ enum AccessControl {
 
     /// Returns the ACL as shown to a client with these identities. Password hashes are masked unless the client has the
     /// `admin` permission.
-    static func shown(_ acl: [ACL], _ identities: [Identity]) -> [ACL] {
+    static func masked(_ acl: [ACL], _ identities: [Identity]) -> [ACL] {
         if allows(acl, .admin, identities) { return acl }
         return acl.map { entry in
             guard entry.scheme == "digest" else { return entry }

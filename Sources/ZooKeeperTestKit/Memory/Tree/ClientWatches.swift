@@ -9,7 +9,7 @@ package struct ClientWatches<ID: Hashable & Sendable>: Hashable, Sendable {
     package init() {}
 
     /// Registers a watch if the response to its request shows that the server has set it.
-    package mutating func add(_ id: ID, for request: ServerRequest, _ result: Result<Reply, Refusal>) {
+    package mutating func add(_ id: ID, for request: ServerRequest, _ result: Result<Reply, TransportError>) {
         switch (request, result) {
         case (.get(let path, true), .success), (.exists(let path, true), .success):
             data[path, default: []].append(id)

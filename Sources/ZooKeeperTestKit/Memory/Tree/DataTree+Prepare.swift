@@ -4,7 +4,7 @@ extension DataTree {
     /// Returns the change that a leader proposes for a write, which may be a rejection. The checks run in the same
     /// order as in the server's `PrepRequestProcessor`.
     package func prepare(_ request: ServerRequest, session: Int64, identities: [Identity]) -> TreeChange {
-        do throws(Refusal) {
+        do throws(TransportError) {
             switch request {
             case .create(let path, let data, let mode, let acl):
                 return try create(path, data, mode, Lifetime(mode, session: session), acl, identities)
@@ -17,20 +17,20 @@ extension DataTree {
             case .get, .exists, .children, .getACL, .sync: return .check
             }
         } catch {
-            return .refusal(error)
+            return .rejection(error)
         }
     }
 
     /// Returns the change that deletes an unused container or TTL znode. The change is a rejection if the znode has
     /// been used since it was found to be removable.
     package func prepareRemoval(of path: NodePath) -> TreeChange {
-        guard let node = nodes[path] else { return .refusal(.noNode) }
-        guard node.children.isEmpty else { return .refusal(.server(.notEmpty)) }
-        guard !node.lifetime.isEphemeral else { return .refusal(.server(.badVersion)) }
+        guard let node = nodes[path] else { return .rejection(.noNode) }
+        guard node.children.isEmpty else { return .rejection(.server(.notEmpty)) }
+        guard !node.lifetime.isEphemeral else { return .rejection(.server(.badVersion)) }
         return .delete(path)
     }
 
-    private func node(_ path: NodePath) throws(Refusal) -> Znode {
+    private func node(_ path: NodePath) throws(TransportError) -> Znode {
         guard let node = nodes[path] else { throw .noNode }
         return node
     }
@@ -38,8 +38,8 @@ extension DataTree {
     private func create(
         _ path: NodePath, _ data: [UInt8], _ mode: CreateMode, _ lifetime: Lifetime, _ acl: [ACL],
         _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
-        let acl = try AccessControl.complete(acl, identities)
+    ) throws(TransportError) -> TreeChange {
+        let acl = try AccessControl.normalized(acl, identities)
         // The server treats the root as its own parent for this check.
         let parent = try node(path.parent ?? .root)
         try AccessControl.check(parent.acl, .create, identities)
@@ -54,7 +54,7 @@ extension DataTree {
 
     private func delete(
         _ path: NodePath, _ version: Int32?, _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
+    ) throws(TransportError) -> TreeChange {
         guard let parent = path.parent else { throw .server(.invalidArgument) }
         try AccessControl.check(try node(parent).acl, .delete, identities)
         let node = try node(path)
@@ -65,7 +65,7 @@ extension DataTree {
 
     private func set(
         _ path: NodePath, _ data: [UInt8], _ version: Int32?, _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
+    ) throws(TransportError) -> TreeChange {
         let node = try node(path)
         try AccessControl.check(node.acl, .write, identities)
         return .set(path, data: data, version: try next(node.version, version))
@@ -73,8 +73,8 @@ extension DataTree {
 
     private func setACL(
         _ path: NodePath, _ acl: [ACL], _ version: Int32?, _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
-        let acl = try AccessControl.complete(acl, identities)
+    ) throws(TransportError) -> TreeChange {
+        let acl = try AccessControl.normalized(acl, identities)
         let node = try node(path)
         try AccessControl.check(node.acl, .admin, identities)
         return .setACL(path, acl: acl, version: try next(node.aversion, version))
@@ -83,11 +83,11 @@ extension DataTree {
     /// Prepares the operations in order, each against the result of the previous ones. If one fails, none is executed.
     private func commit(
         _ operations: [Transaction.Operation], _ session: Int64, _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
+    ) throws(TransportError) -> TreeChange {
         var tree = self
         var changes: [TreeChange] = []
         for (index, operation) in operations.enumerated() {
-            do throws(Refusal) {
+            do throws(TransportError) {
                 let change = try tree.change(operation, session, identities)
                 changes.append(change)
                 if index < operations.count - 1 {
@@ -104,7 +104,7 @@ extension DataTree {
 
     private func change(
         _ operation: Transaction.Operation, _ session: Int64, _ identities: [Identity]
-    ) throws(Refusal) -> TreeChange {
+    ) throws(TransportError) -> TreeChange {
         switch operation {
         case .create(let path, let data, let mode, let acl):
             return try create(path, data, mode, Lifetime(mode, session: session), acl, identities)
@@ -120,7 +120,7 @@ extension DataTree {
 
     /// Checks `current` against the expected version and returns the next version. As in the wire protocol, an expected
     /// version of -1 matches any version.
-    private func next(_ current: Int32, _ expected: Int32?) throws(Refusal) -> Int32 {
+    private func next(_ current: Int32, _ expected: Int32?) throws(TransportError) -> Int32 {
         if let expected, expected != -1, expected != current { throw .server(.badVersion) }
         return current &+ 1
     }

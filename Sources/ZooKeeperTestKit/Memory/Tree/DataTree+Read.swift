@@ -6,8 +6,8 @@ extension DataTree {
     /// - Parameter existsNeedsRead: See ``EnsembleModel/Configuration/existsNeedsRead``.
     package func read(
         _ request: ServerRequest, identities: [Identity], existsNeedsRead: Bool = false
-    ) -> Result<Reply, Refusal> {
-        do throws(Refusal) {
+    ) -> Result<Reply, TransportError> {
+        do throws(TransportError) {
             switch request {
             case .get(let path, _):
                 let node = try readable(path, .read, identities)
@@ -22,7 +22,7 @@ extension DataTree {
                 return .success(.children(node.childNames, node.stat))
             case .getACL(let path):
                 let node = try readable(path, [.read, .admin], identities)
-                return .success(.acl(AccessControl.shown(node.acl, identities), node.stat))
+                return .success(.acl(AccessControl.masked(node.acl, identities), node.stat))
             case .create, .delete, .set, .setACL, .sync, .commit, .openSession, .closeSession:
                 return .success(.done)
             }
@@ -33,7 +33,7 @@ extension DataTree {
 
     private func readable(
         _ path: NodePath, _ permissions: ACL.Permissions, _ identities: [Identity]
-    ) throws(Refusal) -> Znode {
+    ) throws(TransportError) -> Znode {
         guard let node = nodes[path] else { throw .noNode }
         try AccessControl.check(node.acl, permissions, identities)
         return node

@@ -25,16 +25,17 @@ package struct DataTree: Hashable, Sendable {
     // MARK: Applying
 
     /// Applies a change. Returns the response to the request and the events that can trigger watches, in order.
-    package mutating func apply(_ logged: LoggedChange) -> (result: Result<Reply, Refusal>, events: [TreeNews]) {
-        var events: [TreeNews] = []
+    package mutating func apply(_ logged: LoggedChange) -> (result: Result<Reply, TransportError>, events: [TreeEvent])
+    {
+        var events: [TreeEvent] = []
         let result = apply(logged.change, logged, &events)
         lastZxid = max(lastZxid, logged.zxid)
         return (result, events)
     }
 
     private mutating func apply(
-        _ change: TreeChange, _ logged: LoggedChange, _ events: inout [TreeNews]
-    ) -> Result<Reply, Refusal> {
+        _ change: TreeChange, _ logged: LoggedChange, _ events: inout [TreeEvent]
+    ) -> Result<Reply, TransportError> {
         switch change {
         case .create(let path, let data, let acl, let lifetime, let count):
             let node = Znode(data: data, acl: acl, lifetime: lifetime, zxid: logged.zxid, time: logged.time)
@@ -78,13 +79,13 @@ package struct DataTree: Hashable, Sendable {
             ephemerals[logged.session] = nil
             sessions[logged.session] = nil
             return .success(.done)
-        case .refusal(let error):
+        case .rejection(let error):
             return .failure(error)
         }
     }
 
-    private func makeEvent(_ kind: TreeNews.Kind, _ path: NodePath) -> TreeNews {
-        TreeNews(
+    private func makeEvent(_ kind: TreeEvent.Kind, _ path: NodePath) -> TreeEvent {
+        TreeEvent(
             kind: kind, path: path, acl: nodes[path]?.acl ?? [],
             parentACL: nodes[path.parent ?? .root]?.acl ?? [])
     }
@@ -154,8 +155,10 @@ extension Transaction.Result {
     }
 }
 
-extension Refusal {
+extension TransportError {
     /// Returns the error for a request that the server rejected without executing it.
-    package static func server(_ code: ZooKeeperError.Code) -> Refusal { Refusal(code: code, mayBeExecuted: false) }
+    package static func server(_ code: ZooKeeperError.Code) -> TransportError {
+        TransportError(code: code, mayBeExecuted: false)
+    }
     static let noNode = server(.noNode)
 }

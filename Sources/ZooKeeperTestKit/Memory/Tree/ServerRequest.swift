@@ -25,8 +25,8 @@ package enum ServerRequest: Hashable, Sendable {
 
     /// Converts a request from a client with the given chroot. Returns `nil` for an authentication request, which does
     /// not involve the tree.
-    package init?(_ request: Request, below root: NodePath) {
-        func fullPath(_ path: NodePath) -> NodePath { path.below(root) }
+    package init?(_ request: Request, chroot root: NodePath) {
+        func fullPath(_ path: NodePath) -> NodePath { path.prependingChroot(root) }
         switch request {
         case .create(let path, let data, let mode, let acl):
             self = .create(fullPath(path), data: data, mode: mode, acl: acl)
@@ -56,13 +56,13 @@ package enum ServerRequest: Hashable, Sendable {
 
 extension NodePath {
     /// Returns the full server-side path for this path, which is relative to the given chroot.
-    package func below(_ root: NodePath) -> NodePath {
+    package func prependingChroot(_ root: NodePath) -> NodePath {
         if root == .root { return self }
         return self == .root ? root : NodePath(unchecked: root.string + string)
     }
 
     /// Returns this server-side path relative to the given chroot.
-    package func seen(from root: NodePath) -> NodePath {
+    package func relative(to root: NodePath) -> NodePath {
         if root == .root { return self }
         if self == root { return .root }
         guard string.utf8.starts(with: (root.string + "/").utf8) else { return self }

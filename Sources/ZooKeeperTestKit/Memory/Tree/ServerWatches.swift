@@ -18,14 +18,14 @@ package struct ServerWatches: Hashable, Sendable {
     }
 
     /// A watch event addressed to a connection. It is sent only if `acl` allows the client to read the znode.
-    struct Told {
+    struct AddressedEvent {
         var connection: ConnectionID
         var event: WatchEvent
         var acl: [ACL]
     }
 
     /// Removes the watches that a change triggers and returns their events, in order.
-    mutating func fire(_ change: TreeNews) -> [Told] {
+    mutating func fire(_ change: TreeEvent) -> [AddressedEvent] {
         let path = change.path
         let parent = path.parent ?? .root
         switch change.kind {
@@ -46,9 +46,11 @@ package struct ServerWatches: Hashable, Sendable {
 
     private func take(
         _ list: inout [NodePath: Set<ConnectionID>], _ path: NodePath, _ kind: WatchEvent.Kind, _ acl: [ACL]
-    ) -> [Told] {
+    ) -> [AddressedEvent] {
         guard let connections = list.removeValue(forKey: path) else { return [] }
-        return connections.sorted().map { Told(connection: $0, event: WatchEvent(kind, path: path), acl: acl) }
+        return connections.sorted().map {
+            AddressedEvent(connection: $0, event: WatchEvent(kind, path: path), acl: acl)
+        }
     }
 
     /// Restores the watches of a client that has reconnected. Returns events for the changes that the client missed.

@@ -14,7 +14,7 @@ package enum TreeChange: Hashable, Sendable {
     case openSession(timeout: Int64)
     case closeSession
     /// The request was rejected. Like a successful write, a rejection occupies a position in the total order.
-    case refusal(Refusal)
+    case rejection(TransportError)
 }
 
 /// A change together with its position in the total order of writes.
@@ -48,7 +48,7 @@ package struct LoggedChange: Hashable, Sendable {
 
 /// A change that can trigger watches. It carries the ACLs of the znode and its parent, because clients without read
 /// permission do not receive the event.
-package struct TreeNews: Hashable, Sendable {
+package struct TreeEvent: Hashable, Sendable {
     package enum Kind: Hashable, Sendable { case created, deleted, dataChanged }
 
     package var kind: Kind

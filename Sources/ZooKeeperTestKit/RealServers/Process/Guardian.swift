@@ -30,7 +30,7 @@ final class Guardian: Sendable {
             do {
                 let result = try await run(
                     .name("sh"),
-                    arguments: ["-c", GuardianScript.guarding, "zookeeper-testkit-guardian", directory],
+                    arguments: ["-c", GuardianScript.watchdog, "zookeeper-testkit-guardian", directory],
                     platformOptions: .ownSession,
                     // Subprocess makes the pipe close-on-exec, so no other child keeps it open.
                     input: .inputWriter,
@@ -83,7 +83,7 @@ final class Guardian: Sendable {
         await Task.detached {
             _ = try? await run(
                 .name("sh"),
-                arguments: ["-c", GuardianScript.sweeping, "zookeeper-testkit-sweep", directory],
+                arguments: ["-c", GuardianScript.cleanUpOnly, "zookeeper-testkit-sweep", directory],
                 platformOptions: .ownSession,
                 output: .discarded
             )

@@ -4,7 +4,7 @@ enum GuardianScript {
     /// Creates the directory, prints `ready`, waits for end-of-file on standard input, and then cleans up.
     ///
     /// Standard input reaches end-of-file when the owning process closes the pipe or dies from any signal.
-    static let guarding = """
+    static let watchdog = """
         trap '' HUP INT QUIT TERM PIPE
         directory=$1
         mkdir -m 700 -- "$directory" || exit 1
@@ -15,7 +15,7 @@ enum GuardianScript {
         """
 
     /// Only cleans up. Used when a guardian has been killed.
-    static let sweeping = """
+    static let cleanUpOnly = """
         trap '' HUP INT QUIT TERM PIPE
         directory=$1
         \(cleanUpCommands)

@@ -46,7 +46,7 @@ enum ConformanceRequest: Sendable, CustomStringConvertible {
         }
     }
 
-    var watchesWith: Session.WatchKind? {
+    var watchKind: Session.WatchKind? {
         switch self {
         case .get(_, true): .get
         case .exists(_, true): .exists

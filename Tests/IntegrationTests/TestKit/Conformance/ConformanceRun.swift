@@ -5,14 +5,14 @@ import ZooKeeper
 /// Executes steps against one ensemble and records what each client observes, in order.
 actor ConformanceRun {
     /// A response or watch event that a client observed.
-    enum Sight: Sendable {
-        case answer(step: Int, RequestResult)
+    enum ClientObservation: Sendable {
+        case response(step: Int, RequestResult)
         /// `watch` is the sequence number of the request that set the watch.
         case event(watch: Int, WatchEvent)
         case watchEnded(watch: Int, ZooKeeperError.Code)
 
         /// Treats an event that arrived just before the session expired the same as one that was too late to arrive.
-        var atTheEnd: Sight {
+        var normalizedForExpiry: ClientObservation {
             if case .event(let watch, _) = self { .watchEnded(watch: watch, .sessionExpired) } else { self }
         }
     }
@@ -21,7 +21,7 @@ actor ConformanceRun {
     private let expire: @Sendable (ZooKeeperClient) async throws -> Void
     private var clients: [ZooKeeperClient] = []
     /// One list per client, because there is no common order between the observations of different clients.
-    private var observations: [Recorder<Sight>] = []
+    private var observations: [Recorder<ClientObservation>] = []
     /// All session IDs, in creation order. The IDs themselves differ between ensembles.
     private(set) var sessions: [Int64] = []
     private var watches = 0
@@ -54,7 +54,7 @@ actor ConformanceRun {
     }
 
     /// Performs a step and returns what each client observed as a result.
-    func perform(_ next: ConformanceStep) async throws -> [[Sight]] {
+    func perform(_ next: ConformanceStep) async throws -> [[ClientObservation]] {
         for observations in observations { observations.removeAll() }
         step += 1
         switch next {
@@ -72,7 +72,7 @@ actor ConformanceRun {
             // at the same moment.
             let seen = observations[client].all
             observations[client].removeAll()
-            for observation in seen { observations[client].append(observation.atTheEnd) }
+            for observation in seen { observations[client].append(observation.normalizedForExpiry) }
             sessions.append(try await session(of: clients[client]).id)
         }
         // Flush pending events: any event caused by this step reaches a client before its next response.
@@ -81,14 +81,14 @@ actor ConformanceRun {
     }
 
     private func perform(
-        _ requests: [ConformanceRequest], _ client: ZooKeeperClient, _ observations: Recorder<Sight>
+        _ requests: [ConformanceRequest], _ client: ZooKeeperClient, _ observations: Recorder<ClientObservation>
     ) async throws {
         let session = try await session(of: client)
         let (responses, continuation) = AsyncStream.makeStream(of: Void.self)
         for request in requests {
             let step = step
             var watch: WatchID?
-            if let kind = request.watchesWith {
+            if let kind = request.watchKind {
                 watches += 1
                 let number = watches
                 let path = request.request(nil).path ?? .root
@@ -101,7 +101,7 @@ actor ConformanceRun {
                 }
             }
             session.submit(request.request(watch), deadline: .now + .seconds(20)) { result in
-                observations.append(.answer(step: step, result))
+                observations.append(.response(step: step, result))
                 continuation.yield()
             }
         }

@@ -2,7 +2,7 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 /// The values that random steps choose from. There are few of them, so that the steps of a run interact.
-enum ConformanceNames {
+enum ConformanceValues {
     static let paths = [
         "/", "/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/c/c", "/a/a/a", "/a/b/c", "/b/a/b", "/c/c/c/c",
         "/a0000000000", "/a0000000001", "/a/n0000000000", "/a/n0000000002", "/b/n0000000001",
@@ -17,7 +17,7 @@ enum ConformanceNames {
 
     /// Excludes ACLs that the client rejects locally, because that error would not be ordered relative to the server's
     /// responses.
-    static let lists: [[ACL]] = [
+    static let acls: [[ACL]] = [
         [.creator], [.readable], [.open, .open], [ACL(.read, scheme: "world", id: "anyone"), .creator],
         [ACL([.create, .delete], scheme: "world", id: "anyone")], [ACL(.all, scheme: "ip", id: "127.0.0.1")],
         [ACL([.read, .write, .create, .delete], scheme: "world", id: "anyone")],
@@ -62,7 +62,7 @@ extension ConformanceRequest {
         case ..<80: return .children(path, watch: Bool.random(using: &generator))
         case ..<83: return .getACL(path)
         case ..<85:
-            let list = ConformanceNames.lists.randomElement(using: &generator) ?? [.open]
+            let list = ConformanceValues.acls.randomElement(using: &generator) ?? [.open]
             return .setACL(withoutRoot(path), list, version(&generator))
         case ..<86: return .sync(path)
         case ..<87: return .authenticate(credential(&generator))
@@ -84,7 +84,7 @@ extension ConformanceRequest {
     }
 
     private static func path(_ generator: inout SeededGenerator) -> NodePath {
-        ConformanceNames.paths.randomElement(using: &generator) ?? .root
+        ConformanceValues.paths.randomElement(using: &generator) ?? .root
     }
 
     /// Avoids `/`. Under a chroot, the C client expands it to the chroot's own path, which differs for each test.
@@ -93,16 +93,16 @@ extension ConformanceRequest {
     }
 
     private static func mode(_ generator: inout SeededGenerator) -> CreateMode {
-        ConformanceNames.modes.randomElement(using: &generator) ?? .persistent
+        ConformanceValues.modes.randomElement(using: &generator) ?? .persistent
     }
 
     private static func acl(_ generator: inout SeededGenerator) -> [ACL] {
         guard Int.random(in: 0..<8, using: &generator) == 0 else { return [.open] }
-        return ConformanceNames.lists.randomElement(using: &generator) ?? [.open]
+        return ConformanceValues.acls.randomElement(using: &generator) ?? [.open]
     }
 
     private static func credential(_ generator: inout SeededGenerator) -> Credential {
-        ConformanceNames.credentials[Int.random(in: 0..<ConformanceNames.credentials.count, using: &generator)]
+        ConformanceValues.credentials[Int.random(in: 0..<ConformanceValues.credentials.count, using: &generator)]
     }
 
     private static func data(_ generator: inout SeededGenerator) -> [UInt8] {

@@ -10,7 +10,7 @@ import ZooKeeper
         let name = try #require(ContenderName(Harness.name(sequence)))
         let entry = QueueEntry(
             name, at: try NodePath("/lock/\(name.string)"), Stat(czxid: czxid, ctime: 1000), data: nil)
-        return HoldingSince.moment(
+        return HoldingSince.grantTime(
             name, entry, parent: Stat(mzxid: mzxid, pzxid: pzxid, mtime: 2000), record: record)
     }
 

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// Tests that replace a path to change its permit or stripe count. The client that does so must hold all permits or
 /// stripes until its transaction commits.
-@Suite(.light) struct PathReplacementTests {
+@Suite(.lightweight) struct PathReplacementTests {
     @Test func replacementWithLostLeaseLeavesOtherHoldersIntact() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
@@ -88,8 +88,8 @@ import ZooKeeperTestKit
             let old = try client.semaphore("/s", permits: 3)
             try await old.withPermits { _ in }
             try await client.semaphore("/s", permits: 1, replacing: 3).withPermits { _ in }
-            let lease = try await QueueEntrance(
-                old.path, client: client, configuration: .init(), policy: .whole(of: 3), operation: "semaphore"
+            let lease = try await LockQueue(
+                old.path, client: client, configuration: .init(), policy: .allPermits(of: 3), operation: "semaphore"
             ).acquire(timeout: nil, onPosition: nil, file: #fileID, line: #line)
             let replacement = PathReplacement(
                 path: old.path, client: client, data: ParentData.semaphore(3), lease: lease)

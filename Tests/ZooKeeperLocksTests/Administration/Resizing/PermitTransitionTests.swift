@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 /// Tests a rolling change of a semaphore's permit count, during which the old and new versions of an application run
 /// side by side with different counts.
-@Suite(.light) struct PermitTransitionTests {
+@Suite(.lightweight) struct PermitTransitionTests {
     enum Side: Hashable, Sendable { case old, new }
 
     /// Tracks the permits that each version holds, and checks that the total never exceeds the limit of any version
@@ -118,7 +118,7 @@ import ZooKeeperTestKit
             }
         }
         try await ensemble.with { client in
-            try await expectNobodyLeft(at: NodePath(path), client)
+            try await expectNoChildren(at: NodePath(path), client)
             let (data, stat) = try await client.get(NodePath(path))
             #expect(ParentData(data).permits == new)
             #expect(stat.ephemeralOwner == 0)
@@ -137,7 +137,7 @@ import ZooKeeperTestKit
             #expect(try await old.tryAcquire(permits: 2) == nil)
             try await client.changePermits(of: "/s", to: 4)
             try await old.withPermits(4) { _ in }
-            try await expectNobodyLeft(at: old.path, client)
+            try await expectNoChildren(at: old.path, client)
         }
     }
 

@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 /// Tests a rolling change of a lock's stripe count, during which the old and new versions of an application run side by
 /// side with different counts.
-@Suite(.light) struct StripeTransitionTests {
+@Suite(.lightweight) struct StripeTransitionTests {
     /// Checks that no two workers hold the same key, and counts the rounds that each worker completes.
     final class ExclusionChecker: Sendable {
         private let held = Locked<Set<String>>([])
@@ -126,17 +126,17 @@ import ZooKeeperTestKit
                 try await client.changeStripes(of: "/orders", to: 4, timeout: .zero)
             }
             try await lease.proveHeld()
-            try await untilChildren(of: orders.path, client, count: 1)
+            try await waitForChildren(of: orders.path, client, count: 1)
 
             async let change: Void = client.changeStripes(of: "/orders", to: 4)
-            try await untilChildren(of: orders.path, client, count: 2)
+            try await waitForChildren(of: orders.path, client, count: 2)
             // The holder of the path can still lock a key while the resize is waiting.
             try await orders.withLock("a") { _ in }
             try await lease.proveHeld()
             await lease.release()
             try await change
             #expect(StripeLayout(try await client.get(orders.path).data) == StripeLayout(count: 4))
-            try await expectNobodyLeft(at: orders.path, client)
+            try await expectNoChildren(at: orders.path, client)
         }
     }
 

@@ -12,8 +12,8 @@ import Testing
         var expected = owner
         expected.revocation = request
         #expect(Owner(data) == expected)
-        #expect(RevocationRequest(contendersData: data) == request)
-        #expect(RevocationRequest(contendersData: owner.data) == nil)
+        #expect(RevocationRequest(contenderData: data) == request)
+        #expect(RevocationRequest(contenderData: owner.data) == nil)
     }
 
     @Test func addingRequestPreservesUnknownFields() throws {
@@ -44,7 +44,7 @@ import Testing
         #expect(request.added(to: [], of: .kazoo) == nil)
         #expect(request.added(to: [], of: .goZookeeper) == nil)
         #expect(request.added(to: [UInt8]("192.168.0.7".utf8), of: .curator) == nil)
-        #expect(RevocationRequest(contendersData: mark) == RevocationRequest())
+        #expect(RevocationRequest(contenderData: mark) == RevocationRequest())
     }
 
     @Test func longestOwnerRecordWithLongestRequestStillParses() throws {

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// `MemoryEnsemble.expireSession(of:)` returns only after the client has processed the expiry.
-@Suite(.light) struct ExpiredSessionTests {
+@Suite(.lightweight) struct ExpiredSessionTests {
     @Test(arguments: HoldingRecipe.allCases.filter { $0 != .election })
     func bodyIsCancelledWhenExpireSessionReturns(_ recipe: HoldingRecipe) async throws {
         for _ in 0..<20 {

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// A body that requests a lock that it already holds gets an error instead of waiting indefinitely.
-@Suite(.light) struct SelfDeadlockTests {
+@Suite(.lightweight) struct SelfDeadlockTests {
     /// The read-write lock rejects every nested request, including those with a timeout or from unstructured tasks.
     private static let waitingRecipes = HoldingRecipe.allCases.filter { $0 != .writeLock }
 
@@ -64,7 +64,7 @@ import ZooKeeperTestKit
                     async let child: Void = recipe.run(on: client) { _ in order.append("task") }
                     try await child
                 }
-                if recipe != .turn { try await untilChildren(of: recipe.queue(), client, count: 2) }
+                if recipe != .turn { try await waitForChildren(of: recipe.queue(), client, count: 2) }
                 order.append("body")
             }
             try await later?.value
@@ -132,7 +132,7 @@ import ZooKeeperTestKit
             let semaphore = try client.semaphore("/permits", permits: 2)
             let waiter = try await semaphore.withPermits { _ in
                 let waiter = Task.detached { try await semaphore.withPermits(2) { _ in } }
-                try await untilChildren(of: semaphore.path, client, count: 2)
+                try await waitForChildren(of: semaphore.path, client, count: 2)
                 await expectDeadlock { try await semaphore.withPermits { _ in } }
                 return waiter
             }

@@ -11,7 +11,7 @@ import ServiceLifecycleTestKit
 #endif
 
 /// A graceful shutdown lets a holder acquire any additional locks that it needs in order to finish.
-@Suite(.light) struct HolderDuringShutdownTests {
+@Suite(.lightweight) struct HolderDuringShutdownTests {
     /// A shutdown ends every campaign, since it would cancel the leader anyway.
     private static let recipes = HoldingRecipe.allCases.filter { $0 != .election }
 
@@ -37,7 +37,7 @@ import ServiceLifecycleTestKit
                 defer { mayRelease.resolve(()) }
                 try await recipe.run(on: client) { _ in finished.add() }
             }
-            try await within(.seconds(30)) { try await untilChildren(of: recipe.queue(), other, count: 2) }
+            try await within(.seconds(30)) { try await waitForChildren(of: recipe.queue(), other, count: 2) }
             if isAlreadyWaiting { await beginShutdown() }
             try await client.sync(.root)
             mayRelease.resolve(())
@@ -103,7 +103,7 @@ import ServiceLifecycleTestKit
             try await testGracefulShutdown { trigger in
                 let elected = try client.election("/leader").service { WaitingService(lock: lock) }
                 async let running: Void = elected.run()
-                try await untilChildren(of: lock, count: 2)
+                try await waitForChildren(of: lock, count: 2)
                 trigger.triggerGracefulShutdown()
                 try await running
             }

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// A client that closes implicitly stops its holders first, and keeps its session until they have stopped.
-@Suite(.light) struct ImplicitCloseTests {
+@Suite(.lightweight) struct ImplicitCloseTests {
     /// Work that notices its cancellation, but ends only when the test lets it.
     private struct SlowToStop: Sendable {
         let began = Promise<Void>()
@@ -47,7 +47,7 @@ import ZooKeeperTestKit
             let holder = Task { try await recipe.run(on: client) { _ in try await work.run() } }
             await work.began.value()
             let next = Task { try await recipe.run(on: other) { _ in #expect(work.mayEnd.current != nil) } }
-            try await untilChildren(of: recipe.queue(), other, count: 2)
+            try await waitForChildren(of: recipe.queue(), other, count: 2)
             async let closed: Void = close.perform(on: client)
             await work.wasCancelled.value()
             #expect(try await client.children(recipe.queue()).count == 2)
@@ -71,7 +71,7 @@ import ZooKeeperTestKit
         await work.began.value()
         async let closed: Void = Close.cancelledRun.perform(on: client)
         await work.wasCancelled.value()
-        await #expect(throws: TooLong.self) {
+        await #expect(throws: TimeLimitExceeded.self) {
             try await within(.seconds(2.5)) { await first(of: client.states) { $0 == .closed } }
         }
         work.mayEnd.resolve(())

@@ -10,14 +10,14 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Locks in services that shut down gracefully.
-@Suite(.light) struct ServiceTests {
+@Suite(.lightweight) struct ServiceTests {
     @Test func clientClosesWithItsServiceGroupAndTheNextWaiterAcquires() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in
             let client = try await ensemble.connect()
             let lease = try await client.lock("/lock").acquire()
             let next = Task { try await other.lock("/lock").acquire() }
-            try await untilChildren(of: NodePath("/lock"), other, count: 2)
+            try await waitForChildren(of: NodePath("/lock"), other, count: 2)
             await testGracefulShutdown { trigger in
                 async let running: Void = client.run()
                 trigger.triggerGracefulShutdown()
@@ -47,8 +47,8 @@ import ZooKeeperTestKit
                 ]
                 let computing = try await client.lock("/once/lock").acquire()
                 let waiting = waits.map { wait in Task { try await wait() } }
-                try await untilChildren(of: lock.path, client, count: 3)
-                try await untilChildren(of: NodePath("/once/lock"), client, count: 2)
+                try await waitForChildren(of: lock.path, client, count: 3)
+                try await waitForChildren(of: NodePath("/once/lock"), client, count: 2)
                 _ = await isQueued.valueUnlessCancelled()
                 trigger.triggerGracefulShutdown()
                 for task in waiting {
@@ -65,7 +65,7 @@ import ZooKeeperTestKit
             #expect(client.state == .connected)
             await held.release()
             await turn.release()
-            try await untilChildren(of: lock.path, client, count: 0)
+            try await waitForChildren(of: lock.path, client, count: 0)
         }
     }
 
@@ -95,7 +95,7 @@ import ZooKeeperTestKit
             let running = Task { try await group.run() }
             let first = await begun.value()
             let next = Task { try await other.election("/leader").campaign() }
-            try await untilChildren(of: NodePath("/leader"), other, count: 2)
+            try await waitForChildren(of: NodePath("/leader"), other, count: 2)
             await group.triggerGracefulShutdown()
             #expect(await ended.value())
             try await running.value
@@ -115,7 +115,7 @@ import ZooKeeperTestKit
                     return client
                 }
                 async let running: Void = elected.run()
-                try await untilChildren(of: NodePath("/leader"), client, count: 2)
+                try await waitForChildren(of: NodePath("/leader"), client, count: 2)
                 trigger.triggerGracefulShutdown()
                 try await running
             }

@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 
 /// When a client shuts down, its waiters fail, its holders finish, and the next waiter on another client acquires the
 /// lock immediately.
-@Suite(.light) struct ShutdownTests {
+@Suite(.lightweight) struct ShutdownTests {
     /// Expects `wait` to fail because its client is shutting down.
     private func expectClosedError(_ wait: @Sendable () async throws -> Void) async {
         let error = await #expect(throws: LockError.self) { try await wait() }
@@ -37,9 +37,9 @@ import ZooKeeperTestKit
             }
             await begun.value()
             let waiting = (0..<3).map { _ in Task { _ = try await lock.acquire() } }
-            try await untilChildren(of: lock.path, other, count: 4)
+            try await waitForChildren(of: lock.path, other, count: 4)
             let next = Task { try await other.lock("/lock").acquire() }
-            try await untilChildren(of: lock.path, other, count: 5)
+            try await waitForChildren(of: lock.path, other, count: 5)
             let shutdown = await beginShutdown(of: client)
             for task in waiting { await expectClosedError { try await task.value } }
             await expectClosedError { _ = try await client.lock("/free").acquire() }
@@ -69,8 +69,8 @@ import ZooKeeperTestKit
                 { _ = try await shared.acquire() },
             ]
             let waiting = waits.map { wait in Task { try await wait() } }
-            try await untilChildren(of: NodePath("/lock"), client, count: 4)
-            try await untilChildren(of: NodePath("/permits"), client, count: 2)
+            try await waitForChildren(of: NodePath("/lock"), client, count: 4)
+            try await waitForChildren(of: NodePath("/permits"), client, count: 2)
             let shutdown = await beginShutdown(of: client)
             for task in waiting { await expectClosedError { try await task.value } }
             await expectClosedError { _ = try await client.batchClaim("/rows").claim(["1"], upTo: 1) }
@@ -159,11 +159,11 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test(.allowsForLateness(of: .milliseconds(500))) func shutdownWaitsForALongRunningCleanup() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500))) func shutdownWaitsForALongRunningCleanup() async throws {
         let client = try await MemoryEnsemble().connect()
         let session = try #require(client.keeper.currentSession)
         let (cleaner, _) = session.observe(delaysShutdown: true) { _ in }
-        session.cleanUpBegins()
+        session.beginCleanup()
         let shutdown = await beginShutdown(of: client)
         let begun = ContinuousClock.now
         while .now - begun < .seconds(3.5) {
@@ -171,7 +171,7 @@ import ZooKeeperTestKit
             try await Task.sleep(for: .milliseconds(100))
         }
         #expect(client.state == .connected)
-        session.cleanUpEnds()
+        session.endCleanup()
         session.removeObserver(cleaner)
         await shutdown.value
         #expect(client.state == .closed)
@@ -195,7 +195,7 @@ import ZooKeeperTestKit
                 }
             }
             let next = Task { try await other.election("/election").campaign() }
-            try await untilChildren(of: NodePath("/election"), other, count: 3)
+            try await waitForChildren(of: NodePath("/election"), other, count: 3)
             await client.shutDown()
             try await service.value
             try await candidate.value

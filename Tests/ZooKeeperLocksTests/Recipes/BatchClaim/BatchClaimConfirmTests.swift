@@ -8,7 +8,7 @@ import Testing
 
 /// Tests a batch whose lease has almost expired when the last response arrives, while the servers are too busy to renew
 /// it immediately.
-@Suite(.light) struct BatchClaimConfirmTests {
+@Suite(.lightweight) struct BatchClaimConfirmTests {
     /// Delays the next multi-operation transaction, then rejects the single-operation writes that would renew the
     /// lease.
     private final class BusyTransport: Transport {
@@ -35,7 +35,7 @@ import Testing
             try inner.open(timeout: timeout, for: session)
         }
 
-        func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+        func submit(_ request: Request, _ id: RequestID) -> TransportError? {
             guard case .commit(let operations) = request else { return inner.submit(request, id) }
             let (delay, errorCode) = plan.plan.withLock { plan -> (Duration?, ZooKeeperError.Code?) in
                 if operations.count == 1, plan.delay == nil, !plan.errorCodes.isEmpty {
@@ -45,7 +45,7 @@ import Testing
                 defer { plan.delay = nil }
                 return (plan.delay, nil)
             }
-            if let errorCode { return Refusal(code: errorCode, mayBeExecuted: false) }
+            if let errorCode { return TransportError(code: errorCode, mayBeExecuted: false) }
             guard let delay else { return inner.submit(request, id) }
             let inner = inner
             TimerThread.shared.schedule(at: .now + delay) { _ = inner.submit(request, id) }

@@ -9,7 +9,7 @@ import ZooKeeperTestKit
 ///
 /// The seed determines what each worker does. Set `BATCH_SEEDS` to the number of seeds to run, or `BATCH_SEED` to run
 /// one specific seed.
-@Suite(.light) struct BatchClaimFaultTests {
+@Suite(.lightweight) struct BatchClaimFaultTests {
     /// How a worker's claim on an item ended.
     private enum Outcome: Hashable {
         case clean, unclean
@@ -179,7 +179,9 @@ import ZooKeeperTestKit
 
     /// The session survives and the application still references the lost batch, so neither expiry nor deinitialization
     /// frees its items.
-    @Test(.allowsForLateness(of: .milliseconds(200))) func lostBatchIsFreedEvenWhileStillReferenced() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func lostBatchIsFreedEvenWhileStillReferenced()
+        async throws
+    {
         let ensemble = MemoryEnsemble()
         try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(4))) { client in
             let jobs = try client.batchClaim("/jobs")
@@ -193,7 +195,7 @@ import ZooKeeperTestKit
                         for batch in [running, kept] { for await _ in batch.events {} }
                         try await ensemble.reconnect(client)
                         try await within(.seconds(20)) {
-                            try await untilChildren(of: NodePath("/jobs/claims"), client) { $0 < 2 }
+                            try await waitForChildren(of: NodePath("/jobs/claims"), client) { $0 < 2 }
                         }
                         // An item stays claimed while the `withBatch` body that owns it is still running.
                         let next = try await jobs.claim(["running", "kept"], upTo: 2)
@@ -222,7 +224,7 @@ import ZooKeeperTestKit
             let claims = try NodePath("/jobs/claims")
             let left = try await client.exists(claims)?.numChildren ?? 0
             #expect(left == 0 || took >= .seconds(1), "\(left) left after \(took)")
-            try await expectNobodyLeft(at: claims, client)
+            try await expectNoChildren(at: claims, client)
         }
     }
 }

@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Tests batch claims against an in-memory ensemble.
-@Suite(.light) struct BatchClaimTests {
+@Suite(.lightweight) struct BatchClaimTests {
     static func items(_ range: Range<Int>) -> [String] { range.map { "row-\($0)" } }
 
     /// A configuration whose session timeout is long enough that sessions do not expire on an overloaded machine.
@@ -257,7 +257,7 @@ import ZooKeeperTestKit
 
     /// The session survives, but the client cannot know that while it is disconnected. The work on the batch may be
     /// incomplete, so its items count as unfinished.
-    @Test(.allowsForLateness(of: .milliseconds(50)))
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)))
     func disconnectedBatchIsLostBeforeSessionExpires() async throws {
         let ensemble = MemoryEnsemble(tickTime: .milliseconds(50))
         var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(1))

@@ -8,7 +8,7 @@ import ZooKeeper
     private static let lost = RequestFailure(.connectionLost, outcomeIsUnknown: true)
     private static let notSent = RequestFailure(.connectionLost)
 
-    private static func exists(_ operation: Int) -> ItemClaim.Answer {
+    private static func exists(_ operation: Int) -> ItemClaim.Response {
         .failed(RequestFailure(.nodeExists, failedOperation: operation))
     }
 
@@ -17,19 +17,19 @@ import ZooKeeper
     }
 
     private func expect(
-        _ verdict: ItemClaim.Verdict, sends request: ItemClaim.Question, _ location: SourceLocation = #_sourceLocation
+        _ verdict: ItemClaim.Step, sends request: ItemClaim.Operation, _ location: SourceLocation = #_sourceLocation
     ) {
-        if case .ask(request) = verdict { return }
+        if case .send(request) = verdict { return }
         Issue.record("\(verdict)", sourceLocation: location)
     }
 
-    private func expectTaken(_ verdict: ItemClaim.Verdict, _ location: SourceLocation = #_sourceLocation) {
+    private func expectTaken(_ verdict: ItemClaim.Step, _ location: SourceLocation = #_sourceLocation) {
         if case .taken = verdict { return }
         Issue.record("\(verdict)", sourceLocation: location)
     }
 
     private func expect(
-        _ verdict: ItemClaim.Verdict, obtained zxid: Int64, attempt: Int, after previous: Owner? = nil,
+        _ verdict: ItemClaim.Step, obtained zxid: Int64, attempt: Int, after previous: Owner? = nil,
         _ location: SourceLocation = #_sourceLocation
     ) {
         if case .obtained(zxid, attempt, previous) = verdict { return }
@@ -38,79 +38,79 @@ import ZooKeeper
 
     @Test func freeItemIsClaimedInOneRequest() {
         var claim = ItemClaim()
-        expect(claim.answered(.claimed(Self.stat(version: 1))), obtained: 7, attempt: 1)
+        expect(claim.handle(.claimed(Self.stat(version: 1))), obtained: 7, attempt: 1)
     }
 
     @Test func takenItemIsDetectedInOneRequest() {
         var claim = ItemClaim()
-        expectTaken(claim.answered(Self.exists(0)))
+        expectTaken(claim.handle(Self.exists(0)))
     }
 
     @Test func unclaimedRecordIsReadAndItsAttemptCountIncremented() {
         let owner = Owner(host: "h", pid: 1, entered: 2)
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), sends: .readRecord)
-        expect(claim.answered(.record(owner.data, Self.stat(version: 3))), sends: .next(after: 3))
+        expect(claim.handle(Self.exists(1)), sends: .readRecord)
+        expect(claim.handle(.record(owner.data, Self.stat(version: 3))), sends: .next(after: 3))
         #expect(claim.attempt == 4)
-        expect(claim.answered(.claimed(Self.stat(zxid: 9, version: 4))), obtained: 9, attempt: 4, after: owner)
+        expect(claim.handle(.claimed(Self.stat(zxid: 9, version: 4))), obtained: 9, attempt: 4, after: owner)
     }
 
     @Test func foreignDataIsNotTreatedAsRecord() {
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), sends: .readRecord)
-        let verdict = claim.answered(.record(Array("{}".utf8), Self.stat(version: 3)))
+        expect(claim.handle(Self.exists(1)), sends: .readRecord)
+        let verdict = claim.handle(.record(Array("{}".utf8), Self.stat(version: 3)))
         if case .foreign = verdict {} else { Issue.record("\(verdict)") }
     }
 
     @Test func losingRaceForRecordReportsTakenOrRetries() {
         var claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), sends: .readRecord)
-        expectTaken(claim.answered(.record([], Self.stat(version: 3, marks: 1))))
+        expect(claim.handle(Self.exists(1)), sends: .readRecord)
+        expectTaken(claim.handle(.record([], Self.stat(version: 3, marks: 1))))
         claim = ItemClaim()
-        expect(claim.answered(Self.exists(1)), sends: .readRecord)
-        expect(claim.answered(.record([], Self.stat(version: 3))), sends: .next(after: 3))
-        expect(claim.answered(.failed(RequestFailure(.badVersion, failedOperation: 1))), sends: .readRecord)
+        expect(claim.handle(Self.exists(1)), sends: .readRecord)
+        expect(claim.handle(.record([], Self.stat(version: 3))), sends: .next(after: 3))
+        expect(claim.handle(.failed(RequestFailure(.badVersion, failedOperation: 1))), sends: .readRecord)
         // The competing worker has released the item in the meantime.
-        expect(claim.answered(.failed(RequestFailure(.noNode))), sends: .first)
+        expect(claim.handle(.failed(RequestFailure(.noNode))), sends: .first)
         #expect(claim.attempt == 1)
-        expect(claim.answered(Self.exists(1)), sends: .readRecord)
-        expect(claim.answered(.record([], Self.stat(version: 1))), sends: .next(after: 1))
-        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 1))), sends: .first)
+        expect(claim.handle(Self.exists(1)), sends: .readRecord)
+        expect(claim.handle(.record([], Self.stat(version: 1))), sends: .next(after: 1))
+        expect(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 1))), sends: .first)
     }
 
     @Test func lostResponseIsResolvedByCheckingWithWrite() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.lost)), sends: .check)
-        #expect(claim.isDoubtful)
+        expect(claim.handle(.failed(Self.lost)), sends: .check)
+        #expect(claim.outcomeIsUnknown)
         // The response to the check is also lost.
-        expect(claim.answered(.failed(Self.lost)), sends: .check)
-        expect(claim.answered(.done), sends: .readOwnRecord)
-        expect(claim.answered(.failed(Self.notSent)), sends: .readOwnRecord)
-        expect(claim.answered(.record([], Self.stat(version: 1, marks: 1))), obtained: 7, attempt: 1)
+        expect(claim.handle(.failed(Self.lost)), sends: .check)
+        expect(claim.handle(.done), sends: .readOwnRecord)
+        expect(claim.handle(.failed(Self.notSent)), sends: .readOwnRecord)
+        expect(claim.handle(.record([], Self.stat(version: 1, marks: 1))), obtained: 7, attempt: 1)
     }
 
     @Test func claimThatWasNotAppliedIsRetried() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.lost)), sends: .check)
-        expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .first)
+        expect(claim.handle(.failed(Self.lost)), sends: .check)
+        expect(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .first)
         // The existing claim may be our own, created by the request whose response was lost.
-        expect(claim.answered(Self.exists(0)), sends: .check)
-        expectTaken(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))))
+        expect(claim.handle(Self.exists(0)), sends: .check)
+        expectTaken(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))))
     }
 
     @Test func unsentClaimIsRetriedWithoutCheck() {
         var claim = ItemClaim()
-        expect(claim.answered(.failed(Self.notSent)), sends: .first)
-        #expect(!claim.isDoubtful)
+        expect(claim.handle(.failed(Self.notSent)), sends: .first)
+        #expect(!claim.outcomeIsUnknown)
     }
 
     @Test func missingParentsAreCreatedAtMostTenTimes() {
         var claim = ItemClaim()
         for _ in 0..<10 {
-            expect(claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .makeParents)
-            expect(claim.answered(.done), sends: .first)
+            expect(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .createParents)
+            expect(claim.handle(.done), sends: .first)
         }
-        guard case .failed(let failure) = claim.answered(.failed(RequestFailure(.noNode, failedOperation: 0))) else {
+        guard case .failed(let failure) = claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))) else {
             return #expect(Bool(false), "expected the claim to stop retrying")
         }
         #expect(failure.code == .noNode)
@@ -119,14 +119,14 @@ import ZooKeeper
     @Test func fatalErrorsFailClaimAndThrottlingDefersIt() {
         for code in [ZooKeeperError.Code.sessionExpired, .closed, .notAuthorized, .requestTimedOut] {
             var claim = ItemClaim()
-            if case .failed(let failure) = claim.answered(.failed(RequestFailure(code, failedOperation: 0))) {
+            if case .failed(let failure) = claim.handle(.failed(RequestFailure(code, failedOperation: 0))) {
                 #expect(failure.code == code)
             } else {
                 Issue.record("\(code)")
             }
         }
         var claim = ItemClaim()
-        if case .askLater(.first) = claim.answered(.failed(RequestFailure(.throttled))) {} else { Issue.record() }
+        if case .sendLater(.first) = claim.handle(.failed(RequestFailure(.throttled))) {} else { Issue.record() }
     }
 }
 
@@ -139,14 +139,14 @@ import ZooKeeper
         var round = ClaimRound(names(count), wanted: wanted)
         var peakInFlight = 0
         var requested: [Int] = []
-        while !round.isOver {
+        while !round.isFinished {
             while case .claim(let index)? = round.next() { requested.append(index) }
-            peakInFlight = max(peakInFlight, round.underway.count)
-            #expect(round.underway.count + round.obtained.count <= wanted)
-            guard let first = round.underway.min() else { break }
-            round.wasObtained(first)
+            peakInFlight = max(peakInFlight, round.inFlight.count)
+            #expect(round.inFlight.count + round.obtained.count <= wanted)
+            guard let first = round.inFlight.min() else { break }
+            round.recordObtained(first)
         }
-        #expect(peakInFlight == min(count, wanted, ClaimRound.width))
+        #expect(peakInFlight == min(count, wanted, ClaimRound.maximumInFlight))
         #expect(requested == Array(0..<min(count, wanted)))
         #expect(round.obtained.count == min(count, wanted))
     }
@@ -156,17 +156,17 @@ import ZooKeeper
         let names = names(2000)
         var round = ClaimRound(names, wanted: 50)
         var (requests, listings) = (0, 0)
-        while !round.isOver {
+        while !round.isFinished {
             var steps: [ClaimRound.Step] = []
             while let step = round.next() { steps.append(step) }
             for step in steps {
                 switch step {
                 case .list:
                     listings += 1
-                    round.listed(Array(names[..<1500]))
+                    round.recordListing(Array(names[..<1500]))
                 case .claim(let index):
                     requests += 1
-                    index < 1500 ? round.wasTaken(index) : round.wasObtained(index)
+                    index < 1500 ? round.recordTaken(index) : round.recordObtained(index)
                 }
             }
         }
@@ -180,20 +180,20 @@ import ZooKeeper
         let (composed, decomposed) = ("\u{E9}", "e\u{301}")
         var round = ClaimRound(names(20) + [composed, decomposed] + names(20).map { "x" + $0 }, wanted: 20)
         while round.next() != nil {}
-        for index in 0..<20 { round.wasTaken(index) }
+        for index in 0..<20 { round.recordTaken(index) }
         #expect(round.next() == .list)
-        round.listed([composed])
+        round.recordListing([composed])
         #expect(round.next() == .claim(21))
     }
 
     @Test func failedListingSkipsNoItems() {
         var round = ClaimRound(names(100), wanted: 20)
         while round.next() != nil {}
-        for index in 0..<20 { round.wasTaken(index) }
+        for index in 0..<20 { round.recordTaken(index) }
         #expect(round.next() == .list)
         #expect(round.next() == nil)
-        #expect(!round.isOver)
-        round.listed(nil)
+        #expect(!round.isFinished)
+        round.recordListing(nil)
         #expect(round.next() == .claim(20))
     }
 }

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests that no leadership term lasts longer than `LeaderElection.Options.maximumTerm`.
-@Suite(.light) struct LeaderTermTests {
+@Suite(.lightweight) struct LeaderTermTests {
     private func options(_ term: Duration) -> LeaderElection.Options {
         var options = LeaderElection.Options()
         options.maximumTerm = term
@@ -44,7 +44,7 @@ import ZooKeeperTestKit
             #expect(tokens.count == 2 && tokens[0] < tokens[1])
             service.cancel()
             try await service.value
-            try await expectNobodyLeft(at: election.path, client)
+            try await expectNoChildren(at: election.path, client)
         }
     }
 
@@ -67,7 +67,7 @@ import ZooKeeperTestKit
             try await within(.seconds(30)) { await reelected.value() }
             service.cancel()
             try await service.value
-            try await expectNobodyLeft(at: election.path, client)
+            try await expectNoChildren(at: election.path, client)
         }
     }
 

@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-@Suite(.light) struct TermBackoffTests {
+@Suite(.lightweight) struct TermBackoffTests {
     @Test func pauseDoublesUpToItsLimitAndResetsAfterALongTerm() {
         var backoff = TermBackoff()
         let pauses = (0..<100).map { _ in backoff.pause(afterTermOf: .milliseconds(5)) }

@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.light) struct LockOptionsTests {
+@Suite(.lightweight) struct LockOptionsTests {
     /// A lock stores the engine's configuration and derives `options` from it. The comparison uses reflection, so that
     /// it also covers properties that are added later.
     @Test func lockReturnsTheOptionsThatItWasCreatedWith() async throws {

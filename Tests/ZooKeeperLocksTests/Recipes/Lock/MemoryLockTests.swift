@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Tests the production lock code against an in-memory ensemble.
-@Suite(.light) struct MemoryLockTests {
+@Suite(.lightweight) struct MemoryLockTests {
     @Test func workersWithSeparateSessionsAcquireInOrder() async throws {
         let ensemble = MemoryEnsemble()
         let grants = Recorder<FencingToken>()
@@ -57,7 +57,7 @@ import ZooKeeperTestKit
             try await ensemble.with { client in
                 let semaphore = try client.semaphore("/permits", permits: 2)
                 let held = try await other.semaphore("/permits", permits: 2).acquire()
-                let queue = try QueueEntrance(
+                let queue = try LockQueue(
                     semaphore.path, client: client, configuration: .init(), policy: .permits(2, of: 2),
                     operation: "semaphore"
                 )
@@ -153,7 +153,7 @@ import ZooKeeperTestKit
             #expect(try await client.children(lock.path).count == 1)
             await lease.release()
             #expect(try await lock.withLockIfAvailable { _ in 7 } == 7)
-            try await expectNobodyLeft(at: lock.path, client)
+            try await expectNoChildren(at: lock.path, client)
         }
     }
 
@@ -188,7 +188,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock")
             let first = try await lock.acquire()
             let second = Task { try await lock.acquire() }
-            try await untilChildren(of: lock, count: 2)
+            try await waitForChildren(of: lock, count: 2)
             let (waiters, timeout, cleanupTimeout) = (30, Duration.seconds(2), Duration.seconds(1))
             let start = ContinuousClock.now
             struct Outcome {
@@ -206,7 +206,7 @@ import ZooKeeperTestKit
                         }
                     }
                 }
-                try await untilChildren(of: lock.path, client) { $0 == 2 + waiters || .now - start >= timeout }
+                try await waitForChildren(of: lock.path, client) { $0 == 2 + waiters || .now - start >= timeout }
                 await first.release()
                 let lease = try await second.value
                 // On a busy machine, the handover or the responses may come after the waiters have stopped waiting.
@@ -256,7 +256,7 @@ import ZooKeeperTestKit
             #expect(Set(outcomes.keys).isSubset(of: ["granted", "timed out", "cancelled"]), "\(outcomes)")
             // On a busy machine a response can take more than a second, in which case the delete completes in the
             // background.
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -284,7 +284,7 @@ import ZooKeeperTestKit
         let waiter = try await ensemble.connect()
         let lost = try await holder.lock("/lock").acquire()
         let next = Task { try await waiter.lock("/lock").acquire() }
-        try await untilChildren(of: try waiter.lock("/lock"), count: 2)
+        try await waitForChildren(of: try waiter.lock("/lock"), count: 2)
         try await ensemble.disconnect(holder)
         let second = try await next.value
         #expect(second.fencingToken > lost.fencingToken)
@@ -308,7 +308,7 @@ import ZooKeeperTestKit
                 let lease = try await lock.acquire(timeout: .seconds(10))
                 #expect(try await client.children(lock.path).count == 1)
                 await lease.release()
-                try await untilChildren(of: lock, count: 0)
+                try await waitForChildren(of: lock, count: 0)
             }
         }
     }
@@ -321,7 +321,7 @@ import ZooKeeperTestKit
                 let lease = try await lock.acquire(timeout: .seconds(10))
                 try await ensemble.dropNextReply(of: client)
                 await lease.release()
-                try await untilChildren(of: lock, count: 0)
+                try await waitForChildren(of: lock, count: 0)
             }
         }
     }

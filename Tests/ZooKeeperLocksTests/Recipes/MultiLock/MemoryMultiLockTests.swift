@@ -5,11 +5,11 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests multi-locks against an in-memory ensemble, which can drop responses on demand.
-@Suite(.light) struct MemoryMultiLockTests {
+@Suite(.lightweight) struct MemoryMultiLockTests {
     private static let paths = ["/a", "/b", "/c"]
 
     private func waitForEmptyQueues(_ locks: MultiLock) async throws {
-        for path in locks.paths { try await untilChildren(of: path, locks.client, count: 0) }
+        for path in locks.paths { try await waitForChildren(of: path, locks.client, count: 0) }
     }
 
     @Test func bodyRunsOnlyIfAllLocksAreFree() async throws {
@@ -19,7 +19,7 @@ import ZooKeeperTestKit
             #expect(
                 try await locks.withLocksIfAvailable { _ in Issue.record("the body ran while a lock was taken") } == nil
             )
-            for path in locks.paths { try await untilChildren(of: path, client, count: path == taken.path ? 1 : 0) }
+            for path in locks.paths { try await waitForChildren(of: path, client, count: path == taken.path ? 1 : 0) }
             await taken.release()
             let token = try await locks.withLocksIfAvailable { lease in
                 for path in locks.paths {

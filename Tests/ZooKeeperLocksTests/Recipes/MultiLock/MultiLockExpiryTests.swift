@@ -27,7 +27,7 @@ struct MultiLockExpiryTests {
                         group.addTask { try await client.multiLock(["/a", "/b", "/c"]).withLocks { _ in } }
                         group.addTask { try await client.lock("/d").withLock { _ in } }
                     }
-                    try await untilChildren(of: NodePath("/a"), client, count: 51)
+                    try await waitForChildren(of: NodePath("/a"), client, count: 51)
                     // Expire the session at arbitrary moments. The call fails if the client is between sessions.
                     for _ in 0..<300 {
                         try? await ensemble.expireSession(of: client)
@@ -37,7 +37,7 @@ struct MultiLockExpiryTests {
                     await singleLease.release()
                     try await group.waitForAll()
                 }
-                for path in ["/a", "/b", "/c", "/d"] { try await expectNobodyLeft(at: NodePath(path), client) }
+                for path in ["/a", "/b", "/c", "/d"] { try await expectNoChildren(at: NodePath(path), client) }
             }
         }
     }

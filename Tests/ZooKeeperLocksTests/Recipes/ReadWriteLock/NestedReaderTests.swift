@@ -5,14 +5,14 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests a reader that requests the read lock again while a writer is waiting for it to release.
-@Suite(.light) struct NestedReaderTests {
+@Suite(.lightweight) struct NestedReaderTests {
     @Test func tryReturnsNilButAZeroTimeoutThrowsWouldDeadlock() async throws {
         try await MemoryEnsemble().with { client in
             let table = try client.readWriteLock("/table")
             let reader = table.readLock
             try await reader.withLock { _ in
                 let writer = Task.detached { try await table.writeLock.acquire() }
-                try await untilChildren(of: table.path, client, count: 2)
+                try await waitForChildren(of: table.path, client, count: 2)
 
                 #expect(try await reader.tryAcquire() == nil)
                 #expect(try await reader.withLockIfAvailable { _ in true } == nil)

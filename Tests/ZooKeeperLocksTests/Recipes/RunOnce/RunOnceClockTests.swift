@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests how results with a time to live behave when the server clock is adjusted.
-@Suite(.light) struct RunOnceClockTests {
+@Suite(.lightweight) struct RunOnceClockTests {
     private func makeOptions(timeToLive lifetime: Duration) -> RunOnce.Options {
         var options = RunOnce.Options()
         options.timeToLive = lifetime

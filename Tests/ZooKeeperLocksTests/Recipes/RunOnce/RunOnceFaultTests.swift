@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 ///
 /// The seed determines what each caller does. Set `ONCE_SEEDS` to the number of seeds to run, or `ONCE_SEED` to run one
 /// specific seed.
-@Suite(.light) struct RunOnceFaultTests {
+@Suite(.lightweight) struct RunOnceFaultTests {
     /// Once the result is stored, all other callers receive it, so the caller that computed it must receive it too.
     @Test func storedResultIsReturnedEvenIfLeaseEndsImmediatelyAfter() async throws {
         let ensemble = MemoryEnsemble()
@@ -46,7 +46,7 @@ import ZooKeeperTestKit
         let observer = try await ensemble.connect()
         let once = try observer.runOnce("/cache")
         for generation in 0..<Self.generations {
-            let before = try await once.look()
+            let before = try await once.readResult()
             let results = Recorder<[UInt8]>()
             await withTaskGroup { group in
                 for caller in 0..<Self.callers {
@@ -62,7 +62,7 @@ import ZooKeeperTestKit
             #expect(Set(results.all).count == 1, comment)
             // No result came from a caller whose lease had expired. Such results have a third byte.
             #expect(results.all.allSatisfy { $0.count == 2 }, comment)
-            let after = try await once.look()
+            let after = try await once.readResult()
             // Exactly one result was published. In the first generation, that write creates the znode.
             #expect(after.version == before.version + 1, comment)
             #expect(try await once.current() == results.all.first, comment)

@@ -30,30 +30,30 @@ import ZooKeeper
         }
     }
 
-    private func view(_ kind: RunOnceRecord.Kind, zxid: Int64) -> RunOnceView {
-        RunOnceView(
-            record: RunOnceRecord(kind, run: "r", owner: Self.owner), moment: .init(zxid: zxid, time: 0), version: 1)
+    private func view(_ kind: RunOnceRecord.Kind, zxid: Int64) -> RunOnceSnapshot {
+        RunOnceSnapshot(
+            record: RunOnceRecord(kind, run: "r", owner: Self.owner), timestamp: .init(zxid: zxid, time: 0), version: 1)
     }
 
     @Test func expiredResultIsValidOnlyForCallersThatWaitedForIt() {
-        let noExpiry = RunOnceJudgement(timeToLive: nil, baseline: 5)
-        #expect(noExpiry.verdict(on: view(.value([1]), zxid: 5), isOver: true) == .value([1]))
-        let shortLived = RunOnceJudgement(timeToLive: .milliseconds(100), baseline: 5)
+        let noExpiry = RunOnceEvaluator(timeToLive: nil, baseline: 5)
+        #expect(noExpiry.decision(for: view(.value([1]), zxid: 5), isExpired: true) == .value([1]))
+        let shortLived = RunOnceEvaluator(timeToLive: .milliseconds(100), baseline: 5)
         let old = view(.value([1]), zxid: 5)
         #expect(shortLived.dependsOnTime(old))
-        #expect(shortLived.verdict(on: old, isOver: false) == .value([1]))
-        #expect(shortLived.verdict(on: old, isOver: true) == .compute)
+        #expect(shortLived.decision(for: old, isExpired: false) == .value([1]))
+        #expect(shortLived.decision(for: old, isExpired: true) == .compute)
         // This result was published while the caller was waiting.
         let new = view(.value([2]), zxid: 6)
         #expect(!shortLived.dependsOnTime(new))
-        #expect(shortLived.verdict(on: new, isOver: true) == .value([2]))
+        #expect(shortLived.decision(for: new, isExpired: true) == .value([2]))
     }
 
     @Test func failureIsSharedOnlyWithCallersThatWaitedForIt() {
-        let judgement = RunOnceJudgement(timeToLive: nil, baseline: 5)
-        #expect(judgement.verdict(on: view(.failure("f"), zxid: 5), isOver: true) == .compute)
-        #expect(judgement.verdict(on: view(.failure("f"), zxid: 6), isOver: true) == .failure("f", by: Self.owner))
-        #expect(judgement.verdict(on: view(.invalidated, zxid: 6), isOver: true) == .compute)
-        #expect(judgement.verdict(on: .nothing, isOver: true) == .compute)
+        let judgement = RunOnceEvaluator(timeToLive: nil, baseline: 5)
+        #expect(judgement.decision(for: view(.failure("f"), zxid: 5), isExpired: true) == .compute)
+        #expect(judgement.decision(for: view(.failure("f"), zxid: 6), isExpired: true) == .failure("f", by: Self.owner))
+        #expect(judgement.decision(for: view(.invalidated, zxid: 6), isExpired: true) == .compute)
+        #expect(judgement.decision(for: .missing, isExpired: true) == .compute)
     }
 }

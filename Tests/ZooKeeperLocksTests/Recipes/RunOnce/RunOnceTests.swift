@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 /// Tests the run-once recipe against an in-memory ensemble.
-@Suite(.light) struct RunOnceTests {
+@Suite(.lightweight) struct RunOnceTests {
     private struct Broken: Error {}
 
     @Test func concurrentCallersShareOneComputation() async throws {
@@ -140,7 +140,7 @@ import ZooKeeperTestKit
         let computing = Task {
             try await once.value { _ in
                 isComputing.resolve(())
-                try await untilChildren(of: NodePath("/cache/lock"), first, count: 5)
+                try await waitForChildren(of: NodePath("/cache/lock"), first, count: 5)
                 throw Broken()
             }
         }
@@ -237,13 +237,13 @@ import ZooKeeperTestKit
             }
             if case .timedOut = error {} else { Issue.record("\(error as Any)") }
             let waiting = Task { try await once.value { _ in [3] } }
-            try await untilChildren(of: NodePath("/cache/lock"), client, count: 2)
+            try await waitForChildren(of: NodePath("/cache/lock"), client, count: 2)
             waiting.cancel()
             await #expect(throws: LockError.cancelled(once.lock.path)) { try await waiting.value }
-            try await untilChildren(of: NodePath("/cache/lock"), client, count: 1)
+            try await waitForChildren(of: NodePath("/cache/lock"), client, count: 1)
             mayFinish.resolve(())
             #expect(try await computing.value == [1])
-            try await untilChildren(of: NodePath("/cache/lock"), client, count: 0)
+            try await waitForChildren(of: NodePath("/cache/lock"), client, count: 0)
         }
     }
 

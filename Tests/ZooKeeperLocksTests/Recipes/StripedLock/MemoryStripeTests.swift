@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests striped locks against an in-memory ensemble.
-@Suite(.light) struct MemoryStripeTests {
+@Suite(.lightweight) struct MemoryStripeTests {
     /// Returns a key whose stripe index satisfies `condition`.
     private func key(of lock: StripedLock, where condition: (Int) -> Bool) -> String {
         var number = 0
@@ -50,7 +50,7 @@ import ZooKeeperTestKit
                         Issue.record("the body ran while a stripe was taken")
                     } == nil)
             }
-            try await expectNobodyLeft(at: lock.path(of: other), client)
+            try await expectNoChildren(at: lock.path(of: other), client)
             #expect(try await lock.withLocksIfAvailable([other]) { _ in 7 } == 7)
             await lease.release()
             #expect(try await lock.withLocksIfAvailable([taken, other]) { _ in 7 } == 7)

@@ -5,7 +5,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Tests a body that requests another key on a stripe that it already holds.
-@Suite(.light) struct NestedKeyTests {
+@Suite(.lightweight) struct NestedKeyTests {
     @Test func keyOfTheSameStripeJoinsTheOuterLease() async throws {
         try await MemoryEnsemble().with { client in
             let orders = try client.stripedLock("/orders", stripes: 1)
@@ -18,7 +18,7 @@ import ZooKeeperTestKit
                 #expect(try await orders.withLockIfAvailable("b") { _ in true } == nil)
                 #expect(try await orders.tryAcquire(["b"]) == nil)
             }
-            try await expectNobodyLeft(at: orders.path(of: "a"), client)
+            try await expectNoChildren(at: orders.path(of: "a"), client)
         }
     }
 

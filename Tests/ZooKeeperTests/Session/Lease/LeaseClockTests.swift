@@ -15,28 +15,28 @@ import Testing
     struct Timeline {
         var clock: LeaseClock<Moment>
 
-        init(timeout: Double = 12, tick: Duration? = nil, bugs: LeaseClock<Moment>.Rules = .sound) {
+        init(timeout: Double = 12, tick: Duration? = nil, bugs: LeaseClock<Moment>.InjectedBugs = .none) {
             var configuration = LeaseClock<Moment>.Configuration()
             configuration.drift = 0
             configuration.tick = tick
-            clock = LeaseClock(timeout: .seconds(timeout), configuration: configuration, rules: bugs)
+            clock = LeaseClock(timeout: .seconds(timeout), configuration: configuration, injectedBugs: bugs)
         }
 
         mutating func connect(downAt: Double, timeout: Double = 12) {
-            clock.sawNoConnection(at: Moment(seconds: downAt))
+            clock.recordNoConnection(at: Moment(seconds: downAt))
             clock.connected(timeout: .seconds(timeout))
         }
         mutating func read(_ start: Double, _ end: Double) {
-            clock.answered(from: Moment(seconds: start), to: Moment(seconds: end), isProof: false)
+            clock.recordResponse(from: Moment(seconds: start), to: Moment(seconds: end), isQuorumWrite: false)
         }
         mutating func write(_ start: Double, _ end: Double) {
-            clock.answered(from: Moment(seconds: start), to: Moment(seconds: end), isProof: true)
+            clock.recordResponse(from: Moment(seconds: start), to: Moment(seconds: end), isQuorumWrite: true)
         }
         var validUntil: Double? { clock.validUntil?.seconds }
         var confirmedUntil: Double? { clock.confirmedUntil?.seconds }
 
         /// Returns a session that connected at time 0 and has read once a second since then.
-        static func active(until end: Int, bugs: LeaseClock<Moment>.Rules = .sound) -> Timeline {
+        static func active(until end: Int, bugs: LeaseClock<Moment>.InjectedBugs = .none) -> Timeline {
             var timeline = Timeline(bugs: bugs)
             timeline.connect(downAt: 0)
             for second in 1...end { timeline.read(Double(second), Double(second) + 0.1) }
@@ -77,8 +77,9 @@ import Testing
         for read in stride(from: 22.0, to: 21.8 + idle, by: 2) { timeline.read(read, read + 0.1) }
         let start = 21.8 + idle
         var held = timeline
-        timeline.clock.answered(
-            from: Moment(seconds: start), to: Moment(seconds: start + 0.1), isProof: true, least: .seconds(2))
+        timeline.clock.recordResponse(
+            from: Moment(seconds: start), to: Moment(seconds: start + 0.1), isQuorumWrite: true,
+            minimumRemaining: .seconds(2))
         #expect(timeline.validUntil ?? 0 > start + 0.1 + 2)
         // An existing holder relies on the confirmed lease for as long as it lasts.
         held.write(start, start + 0.1)
@@ -133,7 +134,7 @@ import Testing
         var timeline = Timeline.active(until: 20)
         timeline.write(20.5, 20.6)
         timeline.clock.disconnected()
-        timeline.clock.sawNoConnection(at: Moment(seconds: 23))
+        timeline.clock.recordNoConnection(at: Moment(seconds: 23))
         timeline.clock.connected(timeout: .seconds(12))
         #expect(timeline.validUntil == 28)
         timeline.write(24, 24.1)
@@ -162,9 +163,9 @@ import Testing
         var configuration = LeaseClock<Moment>.Configuration()
         configuration.drift = 0.25
         var clock = LeaseClock<Moment>(timeout: .seconds(12), configuration: configuration)
-        clock.sawNoConnection(at: Moment(seconds: 0))
+        clock.recordNoConnection(at: Moment(seconds: 0))
         clock.connected(timeout: .seconds(12))
-        clock.answered(from: Moment(seconds: 1), to: Moment(seconds: 2), isProof: true)
+        clock.recordResponse(from: Moment(seconds: 1), to: Moment(seconds: 2), isQuorumWrite: true)
         #expect(clock.validUntil == Moment(seconds: 9))
     }
 
@@ -179,19 +180,19 @@ import Testing
     }
 
     @Test(arguments: [0, 1, 2, 3]) func everyInjectedBugLengthensLease(bug: Int) {
-        func until(_ bugs: LeaseClock<Moment>.Rules) -> Double {
+        func until(_ bugs: LeaseClock<Moment>.InjectedBugs) -> Double {
             var timeline = Timeline.active(until: 20, bugs: bugs)
             if bug != 2 { timeline.write(20.5, 20.6) }
             timeline.read(21, 24)
             return (bug == 0 ? timeline.confirmedUntil : timeline.validUntil) ?? 0
         }
-        var broken = LeaseClock<Moment>.Rules.sound
+        var broken = LeaseClock<Moment>.InjectedBugs.none
         switch bug {
-        case 0: broken.confirmsByTwoProofs = false
-        case 1: broken.countsFromTheStart = false
-        case 2: broken.provesByWritesOnly = false
-        default: broken.allowsForRelay = false
+        case 0: broken.isSingleWriteBugDisabled = false
+        case 1: broken.isResponseTimeBugDisabled = false
+        case 2: broken.isReadAsWriteBugDisabled = false
+        default: broken.isInstantRelayBugDisabled = false
         }
-        #expect(until(broken) > until(.sound))
+        #expect(until(broken) > until(.none))
     }
 }

@@ -33,17 +33,17 @@ import Testing
     /// request becomes too short.
     @Test(arguments: latencies) func leaseGrantedAfterWaitSurvivesPauseAfterEighthOfTimeout(latency: Double) {
         for idle in stride(from: 0.5, to: 13, by: 1.3) {
-            var waiting = UpkeepCourse(idleFor: idle, latency: latency)
+            var waiting = LeaseRenewalSimulation(idleFor: idle, latency: latency)
             waiting.write()
-            #expect(waiting.mayBegin)
-            while waiting.mayBegin {
+            #expect(waiting.canGrant)
+            while waiting.canGrant {
                 var simulation = waiting
                 simulation.addNode(isHeld: true)
-                simulation.pass(for: 1.5)
+                simulation.advance(for: 1.5)
                 #expect(
                     offsetsThatLoseLease(from: &simulation, over: 1.5, pause: 3 - 2 * latency) == [],
                     "idle for \(idle) s")
-                waiting.pass(for: 0.4)
+                waiting.advance(for: 0.4)
             }
         }
     }
@@ -53,9 +53,9 @@ import Testing
     func leaseSurvivesServerPauseAfterHolderWrites(latency: Double, age: Double) {
         for idle in Self.idleTimes {
             var simulation = holding(after: idle, latency)
-            simulation.pass(for: age)
+            simulation.advance(for: age)
             simulation.write()
-            simulation.pass(for: 1.5 - age - latency)
+            simulation.advance(for: 1.5 - age - latency)
             #expect(
                 offsetsThatLoseLease(from: &simulation, over: 1, pause: 3 - 2 * latency) == [], "idle for \(idle) s")
         }
@@ -66,9 +66,9 @@ import Testing
         for age in stride(from: 24, to: 26, by: 0.25) {
             for length in [0.5, 1, 2, 2.75] {
                 var simulation = holding(after: 1, latency)
-                simulation.pass(for: age)
-                if reconnects { simulation.reconnect(after: length) } else { simulation.standStill(for: length) }
-                simulation.pass(for: 6)
+                simulation.advance(for: age)
+                if reconnects { simulation.reconnect(after: length) } else { simulation.pauseServers(for: length) }
+                simulation.advance(for: 6)
                 #expect(
                     offsetsThatLoseLease(from: &simulation, over: 2, pause: 3 - 2 * latency) == [],
                     "\(age), \(length) s")
@@ -79,16 +79,16 @@ import Testing
     /// With slow servers, a holder sends at most eight.
     @Test(arguments: [0.005, 0.12, 0.5, 1]) func holderSendsAboutSixHeartbeatsPerTimeout(latency: Double) {
         var simulation = holding(after: 1, latency)
-        simulation.pass(for: 24)
-        let earlier = simulation.proofs
-        simulation.pass(for: 120)
-        #expect((55...80).contains(simulation.proofs - earlier))
-        #expect(simulation.lost == nil)
+        simulation.advance(for: 24)
+        let earlier = simulation.heartbeatCount
+        simulation.advance(for: 120)
+        #expect((55...80).contains(simulation.heartbeatCount - earlier))
+        #expect(simulation.lossTime == nil)
     }
 
     /// Returns a session at the moment it is granted a free lock.
-    private func holding(after idle: Double, _ latency: Double) -> UpkeepCourse {
-        var simulation = UpkeepCourse(idleFor: idle, latency: latency)
+    private func holding(after idle: Double, _ latency: Double) -> LeaseRenewalSimulation {
+        var simulation = LeaseRenewalSimulation(idleFor: idle, latency: latency)
         simulation.write()
         simulation.addNode(isHeld: true)
         return simulation
@@ -96,17 +96,19 @@ import Testing
 
     /// Advances time by `seconds`, and returns the offsets within that period at which starting a server pause would
     /// have ended the lease.
-    private func offsetsThatLoseLease(from simulation: inout UpkeepCourse, over seconds: Double, pause: Double)
+    private func offsetsThatLoseLease(
+        from simulation: inout LeaseRenewalSimulation, over seconds: Double, pause: Double
+    )
         -> [Double]
     {
         let begin = simulation.now
-        defer { simulation.pass(until: begin + seconds) }
+        defer { simulation.advance(until: begin + seconds) }
         return stride(from: 0, to: seconds, by: 0.03).filter { delay in
-            simulation.pass(until: begin + delay)
+            simulation.advance(until: begin + delay)
             var stalled = simulation
-            stalled.standStill(for: pause)
-            stalled.pass(for: 6)
-            return stalled.lost != nil
+            stalled.pauseServers(for: pause)
+            stalled.advance(for: 6)
+            return stalled.lossTime != nil
         }
     }
 }

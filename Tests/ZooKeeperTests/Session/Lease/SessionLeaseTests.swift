@@ -5,7 +5,7 @@ import Testing
 
 @testable import ZooKeeper
 
-@Suite(.light) struct SessionLeaseTests {
+@Suite(.lightweight) struct SessionLeaseTests {
     /// A transport that never connects and counts how often its connection state is checked.
     private final class DisconnectedTransport: Transport {
         private let checks = Locked(0)
@@ -21,7 +21,7 @@ import Testing
         }
 
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
-        func submit(_ request: Request, _ id: RequestID) -> Refusal? { nil }
+        func submit(_ request: Request, _ id: RequestID) -> TransportError? { nil }
         func close() {}
     }
 
@@ -32,7 +32,7 @@ import Testing
         let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         let began = Uptime.now
         await transport.wasCheckedThreeTimes.value()
-        session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+        session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         let floor = session.core.withLock { $0.lease.clock.floor }
         #expect(try #require(floor) > began)
         session.end(.closed)
@@ -43,7 +43,7 @@ import Testing
     @Test func heartbeatThatRacesWithReleaseIsRetried() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.seconds(4))
         let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
-        session.linkChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
+        session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         func heartbeats(of path: String) -> [RequestID] {
             transport.requests.withLock { requests in
                 requests.compactMap { request, id in
@@ -57,14 +57,14 @@ import Testing
                 await Task.yield()
             }
         }
-        var error = Refusal(code: .notAuthorized, mayBeExecuted: false, failedOperation: 0)
-        _ = session.keepProven(NodePath(unchecked: "/a/unreadable"), onEnd: { _ in })
+        var error = TransportError(code: .notAuthorized, mayBeExecuted: false, failedOperation: 0)
+        _ = session.startMonitoring(NodePath(unchecked: "/a/unreadable"), onEnd: { _ in })
         session.complete(await firstHeartbeat(of: "/a/unreadable"), .failure(error))
         session.complete(await firstHeartbeat(of: "/a"), .success(.committed([])))
 
-        let other = session.keepProven(NodePath(unchecked: "/b/released"), onEnd: nil)
+        let other = session.startMonitoring(NodePath(unchecked: "/b/released"), onEnd: nil)
         let late = await firstHeartbeat(of: "/b/released")
-        session.stopProving(other)
+        session.stopMonitoring(other)
         error.code = .noNode
         #expect(heartbeats(of: "/a").count == 1)
         session.complete(late, .failure(error))

@@ -6,7 +6,7 @@ import Testing
 
 @testable import ZooKeeper
 
-@Suite(.light) struct SessionListingTests {
+@Suite(.lightweight) struct SessionListingTests {
     private let path = NodePath(unchecked: "/lock")
 
     /// Records the result that each caller receives, in order.
@@ -58,7 +58,7 @@ import Testing
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
         for name in ["first", "second"] { list(session, recorder, name) }
-        session.complete(transport.ids[0], .failure(Refusal(code: .connectionLost, mayBeExecuted: true)))
+        session.complete(transport.ids[0], .failure(TransportError(code: .connectionLost, mayBeExecuted: true)))
         #expect(recorder.all == ["first: \(ZooKeeperError.Code.connectionLost)"])
         try #require(transport.ids.count == 2)
         session.complete(transport.ids[1], .success(.children([], Stat())))
@@ -87,7 +87,7 @@ import Testing
     @Test func transportErrorFailsEveryCaller() throws {
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
-        transport.refusal.withLock { $0 = Refusal(code: .invalidArgument, mayBeExecuted: false) }
+        transport.submitError.withLock { $0 = TransportError(code: .invalidArgument, mayBeExecuted: false) }
         for name in ["first", "second"] { list(session, recorder, name) }
         #expect(recorder.all.count == 2)
         #expect(session.core.withLock { $0.listings.isEmpty })
@@ -117,7 +117,7 @@ import Testing
         var hasNoConnection: Bool { false }
         func close() {}
 
-        func submit(_ request: Request, _ id: RequestID) -> Refusal? {
+        func submit(_ request: Request, _ id: RequestID) -> TransportError? {
             children.withLock { children in
                 let reply: Reply
                 switch request {

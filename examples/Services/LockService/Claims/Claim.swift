@@ -6,11 +6,11 @@ struct Claim: Sendable {
     enum State: Sendable {
         case waiting(ahead: Int?)
         case held(Lease)
-        case over(End)
+        case ended(EndReason)
     }
 
     /// Why a claim has ended.
-    enum End: String, Codable, CaseIterable, Sendable {
+    enum EndReason: String, Codable, CaseIterable, Sendable {
         /// Its client released it.
         case released
         /// Its client did not renew it in time.
@@ -44,7 +44,7 @@ struct Claim: Sendable {
     /// The task that acquires the lock.
     var wait: Task<Lease, any Error>?
     /// When the claim expires unless it is renewed.
-    var due: ContinuousClock.Instant
+    var expiresAt: ContinuousClock.Instant
     /// The latest end of any `certainFor` that was sent to the client; `nil` until a response says that it holds the
     /// lock. Only the client may release the lock before this instant.
     var promisedUntil: ContinuousClock.Instant?
@@ -58,7 +58,7 @@ struct Claim: Sendable {
     /// The continuations to notify of the next state change.
     var watchers: [UUID: AsyncStream<Void>.Continuation] = [:]
 
-    var isAlive: Bool { if case .over = state { false } else { true } }
+    var isAlive: Bool { if case .ended = state { false } else { true } }
 
     /// How much of the promised time is left.
     var promisedTime: Duration { promisedUntil.map { max(.zero, $0 - .now) } ?? .zero }

@@ -5,7 +5,7 @@ extension Logger {
     /// Logs the end of a claim if its client lost a lock, or if ZooKeeper rejected the claim.
     ///
     /// - Parameter claim: The claim as it was before it ended.
-    func report(_ end: Claim.End, of claim: Claim, cause: String?) {
+    func report(_ end: Claim.EndReason, of claim: Claim, cause: String?) {
         var metadata: Metadata {
             var metadata: Metadata = ["claim": "\(claim.id)", "lock": "\(claim.lock)", "owner": quoted(claim.owner)]
             if case .held(let lease) = claim.state { metadata["token"] = "\(lease.fencingToken.rawValue)" }

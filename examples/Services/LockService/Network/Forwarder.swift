@@ -13,7 +13,7 @@ struct Forwarder: Sendable {
 
     /// Cancelling the task closes the connection to the other instance, which is how it learns of a client's disconnect.
     func forward(_ request: Request, to other: String, isLongPoll: Bool) async throws -> Response {
-        guard isName(other) else { throw ClaimDesk.Refusal.unknown }
+        guard isName(other) else { throw ClaimManager.RequestError.unknown }
         // Never forward twice. This request reached the wrong instance, because the claim's owner advertises this
         // instance's address or used it until recently.
         guard request.headers[.forwardedBy] == nil else { throw unreachable }
@@ -43,7 +43,7 @@ struct Forwarder: Sendable {
         }
         outgoing.headers.add(name: HTTPField.Name.forwardedBy.rawName, value: instance)
         do {
-            let response = try await HTTPClient.patient.execute(outgoing, timeout: .seconds(70))
+            let response = try await HTTPClient.longPolling.execute(outgoing, timeout: .seconds(70))
             let body = try await response.body.collect(upTo: 100_000)
             var headers: HTTPFields = [.contentType: "application/json"]
             for name in [HTTPField.Name.cacheControl, .retryAfter, .wwwAuthenticate] {

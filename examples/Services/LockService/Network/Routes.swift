@@ -7,10 +7,10 @@ import ZooKeeper
 
 /// The service's HTTP routes, which `openapi.yaml` describes.
 struct Routes: Sendable {
-    var desk: ClaimDesk
+    var manager: ClaimManager
     var store: LockStore
-    var figures: Figures
-    var limits: ClaimDesk.Limits
+    var metrics: ServiceMetrics
+    var limits: ClaimManager.Limits
     var forwarder: Forwarder
     /// User names, keyed by bearer token. If this is empty, authentication is off.
     var users: [String: String]
@@ -19,15 +19,15 @@ struct Routes: Sendable {
         let router = Router(context: Context.self)
         router.get("/health") { _, _ in
             let isConnected = store.client.state == .connected
-            guard await desk.isShuttingDown else {
+            guard await manager.isShuttingDown else {
                 return try json(isConnected ? .ok : .serviceUnavailable, ["connected": isConnected])
             }
             return try json(.serviceUnavailable, ["connected": isConnected, "shuttingDown": true])
         }
         router.get("/metrics") { _, _ in
-            let (waiting, held) = await desk.counts
-            let text = figures.text(
-                waiting: waiting, held: held, longPolls: await desk.longPolls,
+            let (waiting, held) = await manager.counts
+            let text = metrics.text(
+                waiting: waiting, held: held, longPolls: await manager.longPolls,
                 isConnected: store.client.state == .connected)
             return Response(
                 status: .ok, headers: [.contentType: "text/plain; version=0.0.4"],
@@ -38,23 +38,23 @@ struct Routes: Sendable {
                 status: .ok, headers: [.contentType: "application/yaml"],
                 body: .init(byteBuffer: ByteBuffer(bytes: PackageResources.openapi_yaml)))
         }
-        let locks = router.group("/v1/locks/:lock").add(middleware: Gate(users: users))
+        let locks = router.group("/v1/locks/:lock").add(middleware: BearerAuthenticator(users: users))
         locks.get { _, context in
             let lock = try context.lock
-            return try await mappingErrors { try json(.ok, LockAnswer(lock, try await store.queue(of: lock))) }
+            return try await mappingErrors { try json(.ok, LockResponse(lock, try await store.queue(of: lock))) }
         }
         locks.post("/claims") { request, context in try await enter(request, context) }
         locks.get("/claims/:claim") { request, context in
             let wait = try seconds("wait", in: request, 0...limits.wait) ?? 0
             return try await polling(for: wait, context) {
                 try await route(request, context, wait: wait) { key in
-                    try json(.ok, ClaimAnswer(try await desk.claim(key, wait: .seconds(wait))))
+                    try json(.ok, ClaimResponse(try await manager.claim(key, wait: .seconds(wait))))
                 }
             }
         }
         locks.delete("/claims/:claim") { request, context in
             try await route(request, context) { key in
-                try await desk.release(key)
+                try await manager.release(key)
                 return Response(status: .noContent)
             }
         }
@@ -102,10 +102,10 @@ struct Routes: Sendable {
         return try await polling(for: wait, context) {
             try await mappingErrors {
                 // Always wait briefly. A free lock is granted within that time, which saves the client a request.
-                let claim = try await desk.enter(
+                let claim = try await manager.enter(
                     lock, owner: owner, user: context.user, lifetime: .seconds(lifetime), wait: .seconds(max(wait, 0.2))
                 )
-                return try json(.created, ClaimAnswer(claim, withSecret: true))
+                return try json(.created, ClaimResponse(claim, withSecret: true))
             }
         }
     }
@@ -131,7 +131,7 @@ struct Routes: Sendable {
         }
         let instance = id.prefix { $0 != "." }
         return try await mappingErrors {
-            if instance == desk.instance { return try await respond(Claim.Key(lock: lock, id: id, secret: secret)) }
+            if instance == manager.instance { return try await respond(Claim.Key(lock: lock, id: id, secret: secret)) }
             return try await forwarder.forward(request, to: String(instance), isLongPoll: wait > 0)
         }
     }
@@ -139,7 +139,7 @@ struct Routes: Sendable {
     private func mappingErrors(_ body: () async throws -> Response) async throws -> Response {
         do {
             return try await body()
-        } catch let error as ClaimDesk.Refusal {
+        } catch let error as ClaimManager.RequestError {
             throw error.httpError
         } catch let error as ZooKeeperError {
             throw HTTPError(.serviceUnavailable, headers: [.retryAfter: "1"], message: "\(error)")

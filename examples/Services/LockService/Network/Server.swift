@@ -19,10 +19,11 @@ struct Server: Sendable {
     /// - Parameter onStart: Called with the port once the server accepts connections.
     func run(until signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
         let name = String(UUID().uuidString.lowercased().prefix(8))
-        let (store, metrics) = (LockStore(client: client), Figures())
-        let manager = ClaimDesk(instance: name, store: store, limits: settings.limits, figures: metrics, logger: logger)
+        let (store, metrics) = (LockStore(client: client), ServiceMetrics())
+        let manager = ClaimManager(
+            instance: name, store: store, limits: settings.limits, metrics: metrics, logger: logger)
         let routes = Routes(
-            desk: manager, store: store, figures: metrics, limits: settings.limits,
+            manager: manager, store: store, metrics: metrics, limits: settings.limits,
             forwarder: Forwarder(store: store, instance: name), users: settings.users)
         var errors = logger
         errors.logLevel = .error
@@ -32,7 +33,7 @@ struct Server: Sendable {
             configuration: .init(address: .hostname(settings.host, port: settings.port), backlog: 1024),
             onServerRunning: { channel in
                 let port = channel.localAddress?.port ?? settings.port
-                Task { await store.announce(name, at: settings.advertised ?? "http://\(settings.host):\(port)") }
+                Task { await store.register(name, at: settings.advertised ?? "http://\(settings.host):\(port)") }
                 onStart(port)
             },
             logger: errors

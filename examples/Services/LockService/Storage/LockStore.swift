@@ -28,7 +28,7 @@ struct LockStore: Sendable {
     // MARK: Instances
 
     /// Registers this instance's address in an ephemeral znode, and registers it again after each reconnection.
-    func announce(_ instance: String, at address: String) async {
+    func register(_ instance: String, at address: String) async {
         for await state in client.states where state == .connected {
             guard let path = try? NodePath("/lock-service/instances/\(instance)") else { return }
             // Ignore errors, because the loop runs again for the next connection or session.

@@ -21,7 +21,7 @@ final class ReentrantScope: Sendable {
         private let client: ObjectIdentifier
         private let path: NodePath
 
-        init(_ lockQueue: QueueEntrance) {
+        init(_ lockQueue: LockQueue) {
             client = ObjectIdentifier(lockQueue.client)
             path = lockQueue.path
         }
@@ -80,16 +80,16 @@ final class ReentrantScope: Sendable {
     private let isDrained = Promise<Void>()
 
     /// Creates the scope of a body that acquired its own lease.
-    convenience init(_ lease: Lease, of lockQueue: QueueEntrance, within enclosing: ReentrantScope?) {
+    convenience init(_ lease: Lease, of lockQueue: LockQueue, within enclosing: ReentrantScope?) {
         self.init(lease, lockQueue, enclosing, hasJoined: false)
     }
 
     /// Creates the scope of a body that joined an enclosing scope.
-    convenience init(_ lease: Lease, of lockQueue: QueueEntrance, joining enclosing: ReentrantScope) {
+    convenience init(_ lease: Lease, of lockQueue: LockQueue, joining enclosing: ReentrantScope) {
         self.init(lease, lockQueue, enclosing, hasJoined: true)
     }
 
-    private init(_ lease: Lease, _ lockQueue: QueueEntrance, _ enclosing: ReentrantScope?, hasJoined: Bool) {
+    private init(_ lease: Lease, _ lockQueue: LockQueue, _ enclosing: ReentrantScope?, hasJoined: Bool) {
         key = Key(lockQueue)
         self.enclosing = enclosing
         self.hasJoined = hasJoined
@@ -101,7 +101,7 @@ final class ReentrantScope: Sendable {
     /// The lease that nested scopes can join; `nil` if this scope has ended or the lease was released explicitly.
     var lease: Lease? {
         let lease = state.withLock { $0.lease }
-        return lease?.isGivenBack == false ? lease : nil
+        return lease?.isLockReleased == false ? lease : nil
     }
 
     /// The claim that nested scopes can share. After a downgrade, the writer and all scopes that joined it can only
@@ -175,7 +175,7 @@ final class ReentrantScope: Sendable {
         // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.
         let holder = lease?.holder
         let handler = holder?.onLoss { [self] reason in withdraw(ticket) { _ in .lost(reason) } }
-        defer { if let handler { holder?.forgetLossHandler(handler) } }
+        defer { if let handler { holder?.removeLossHandler(handler) } }
         return await withTaskCancellationHandler {
             await turn.value()
         } onCancel: {
@@ -217,7 +217,7 @@ final class ReentrantScope: Sendable {
     }
 
     /// Leaves the enclosing scope, if this scope joined it.
-    func leaveOuter() { if hasJoined { enclosing?.leave(requestedClaim) } }
+    func leaveEnclosingScope() { if hasJoined { enclosing?.leave(requestedClaim) } }
 
     // MARK: Ending
 

@@ -9,47 +9,49 @@ final class LocalTurn: LeaseHolder {
     let turn: Turn
     let contender: Contender
     private let turns: ProcessTurns
-    private let holdState: Locked<Tenure<LeaseEvent>>
+    private let holdState: Locked<HoldState<LeaseEvent>>
 
     /// - Parameter revocation: A revocation request that arrived before the turn began.
     init(_ turn: Turn, of contender: Contender, _ turns: ProcessTurns, revocation: LeaseEvent?) {
         self.turn = turn
         self.contender = contender
         self.turns = turns
-        holdState = Locked(Tenure(lastingEvent: revocation))
+        holdState = Locked(HoldState(stickyEvent: revocation))
     }
 
-    func withTenure<R: Sendable>(_ body: (inout Tenure<LeaseEvent>) -> R) -> R { holdState.withLock { body(&$0) } }
+    func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
+        holdState.withLock { body(&$0) }
+    }
 
-    func lossByNow(_ stage: BodyStage?) -> LossReason? {
+    func currentLoss(_ stage: BodyStage?) -> LossReason? {
         let (loss, isReleased) = holdState.withLock { holdState in
             if let stage { holdState.bodyStage = stage }
             return (holdState.loss, holdState.isReleased)
         }
         if loss != nil || isReleased { return loss }
-        return contender.lossByNow(nil)
+        return contender.currentLoss(nil)
     }
 
     /// Notifies the holder that the lease is lost. The turn itself ends later.
-    func endEarly(_ reason: LossReason) { lost(reason) }
+    func endEarly(_ reason: LossReason) { handleLoss(reason) }
 
     @discardableResult
     func requestRelease() -> Bool {
-        guard endTenure() else { return false }
-        turns.ended(self)
+        guard markReleased() else { return false }
+        turns.endTurn(self)
         return true
     }
 
     func release() async {
         // Only the last turn waits for the server. There is nothing to wait for if the turn passes to another task, or
         // if the process keeps the lock for a future turn.
-        guard endTenure(), let departing = turns.ended(self) else { return }
+        guard markReleased(), let departing = turns.endTurn(self) else { return }
         await departing.release()
     }
 
     /// Ends the turn so that the next one can start. The znode is kept, because the next turn has a larger token.
-    func takeAway(after limit: Duration) {
-        guard requestRelease(), withTenure(\.bodyStage) != .over else { return }
+    func forceRelease(after limit: Duration) {
+        guard requestRelease(), withHoldState(\.bodyStage) != .ended else { return }
         contender.client.configuration.logger.report(
             .error, "a holder exceeded maximumHold during its turn and did not stop; starting the next turn",
             metadata: ["zookeeper.lock.path": "\(contender.path)", "zookeeper.lock.limit": "\(limit)"])

@@ -10,14 +10,14 @@ extension ProcessTurns {
     ///   - share: The requested lock's reference to the shared turns.
     ///   - lockQueue: That lock's queue, which can have its own ``DistributedLock/Options/maximumHold``.
     @inline(never) func acquire(
-        _ share: Share, _ lockQueue: QueueEntrance, timeout: Duration?,
+        _ share: Share, _ lockQueue: LockQueue, timeout: Duration?,
         onPosition: (@Sendable (QueuePosition) -> Void)?,
         file: String, line: Int
     ) async throws(LockError) -> Lease {
-        try lockQueue.check(timeout)
+        try lockQueue.validate(timeout: timeout)
         if Task.isCancelled { throw .cancelled(lockQueue.path) }
         let observed = ObservedWait(lockQueue)
-        if let turn = take() {
+        if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
@@ -35,7 +35,7 @@ extension ProcessTurns {
     }
 
     private func wait(
-        _ share: Share, _ lockQueue: QueueEntrance, _ timeout: Duration?,
+        _ share: Share, _ lockQueue: LockQueue, _ timeout: Duration?,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
         let plan = try WaitPlan(lockQueue, timeout: timeout)
@@ -48,24 +48,24 @@ extension ProcessTurns {
     }
 
     private func wait(
-        _ share: Share, _ lockQueue: QueueEntrance, following plan: WaitPlan,
+        _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
         let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
         let waiter = TurnWaiter(
             maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
-        if let ahead = ask(waiter, mayWait: timeout != .zero, for: share) {
+        if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
             throw .timedOut(lockQueue.path, ahead: ahead, holder: nil)
         }
         if let limit = timeout == .zero ? lockQueue.client.configuration.requestTimeout : timeout {
             let due = ContinuousClock.now + limit.bounded
-            waiter.waits(
-                until: TimerThread.shared.schedule(at: due) { [weak self, weak waiter] in
+            waiter.setTimer(
+                TimerThread.shared.schedule(at: due) { [weak self, weak waiter] in
                     if let waiter { self?.leave(waiter, .timedOut) }
                 })
         }
-        await ServiceShutdown.whileObserved {
+        await ServiceShutdown.observe {
             await withTaskCancellationHandler {
                 await withUnsafeContinuation { waiter.wait($0) }
             } onCancel: {
@@ -76,43 +76,43 @@ extension ProcessTurns {
         }
         switch waiter.outcome {
         case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
-        case .left(.timedOut, _) where timeout == .zero: throw lockQueue.noAnswer(on: lockQueue.path)
+        case .left(.timedOut, _) where timeout == .zero: throw lockQueue.noResponseError(on: lockQueue.path)
         case .left(let reason, let ahead): throw await error(reason, ahead)
-        case .departed(let reason, let contender): throw await error(reason, contender)
+        case .contenderExited(let reason, let contender): throw await error(reason, contender)
         case nil: throw .cancelled(lockQueue.path)
         }
     }
 
     /// Returns the error for a task that stopped waiting while other tasks in this process continue to wait.
-    private func error(_ reason: QueueMachine.Departure, _ localAhead: Int) async -> LockError {
+    private func error(_ reason: QueueMachine.ExitReason, _ localAhead: Int) async -> LockError {
         guard reason == .timedOut else { return error(reason) }
         if let node = heldNode {
             let owner = Owner.current(
-                label: entrance.configuration.label, payload: entrance.configuration.payload, takesTurns: true)
-            return .timedOut(entrance.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
+                label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
+            return .timedOut(lockQueue.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
         }
-        guard let contender = entering, let position = contender.driver.lastLook else {
-            return .timedOut(entrance.path, ahead: nil, holder: nil)
+        guard let contender = waitingContender, let position = contender.driver.lastKnownPosition else {
+            return .timedOut(lockQueue.path, ahead: nil, holder: nil)
         }
-        let holder = await contender.holder(position, entrance.path)
-        return .timedOut(entrance.path, ahead: position.count + localAhead, holder: holder)
+        let holder = await contender.fetchHolder(position, in: lockQueue.path)
+        return .timedOut(lockQueue.path, ahead: position.count + localAhead, holder: holder)
     }
 
     /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
-    private func error(_ reason: QueueMachine.Departure, _ contender: Contender) async -> LockError {
-        guard contender.departed == nil else { return await contender.error() }
+    private func error(_ reason: QueueMachine.ExitReason, _ contender: Contender) async -> LockError {
+        guard contender.exitInfo == nil else { return await contender.error() }
         // The lock was granted after the last task had stopped waiting.
         await contender.release()
         return error(reason)
     }
 
-    private func error(_ reason: QueueMachine.Departure) -> LockError {
+    private func error(_ reason: QueueMachine.ExitReason) -> LockError {
         switch reason {
         case .failed(let failure, let operation):
-            .session(failure.error(operation: operation, path: entrance.path))
-        case .timedOut: .timedOut(entrance.path, ahead: 0, holder: nil)
-        case .unavailable: .timedOut(entrance.path, ahead: nil, holder: nil)
-        default: .cancelled(entrance.path)
+            .session(failure.error(operation: operation, path: lockQueue.path))
+        case .timedOut: .timedOut(lockQueue.path, ahead: 0, holder: nil)
+        case .unavailable: .timedOut(lockQueue.path, ahead: nil, holder: nil)
+        default: .cancelled(lockQueue.path)
         }
     }
 }

@@ -15,7 +15,7 @@ extension ProcessTurns {
         var naming: ContenderNaming
         var awaitsRelease: Bool
 
-        init(_ lockQueue: QueueEntrance) {
+        init(_ lockQueue: LockQueue) {
             let configuration = lockQueue.configuration
             client = ObjectIdentifier(lockQueue.client)
             path = lockQueue.path
@@ -68,7 +68,7 @@ extension ProcessTurns {
     private static let all = Locked<[Key: Reference]>([:])
 
     /// Returns the share for a lock that uses `lockQueue`, or `nil` if the lock has strict fairness.
-    static func shared(_ lockQueue: QueueEntrance) -> Share? {
+    static func shared(_ lockQueue: LockQueue) -> Share? {
         guard let limits = lockQueue.configuration.turns else { return nil }
         let key = Key(lockQueue)
         return all.withLock { all in

@@ -8,14 +8,14 @@ extension ProcessTurns {
         case grant(TurnWaiter, LocalTurn)
         case lose(LocalTurn, LossReason)
         case enter(Contender)
-        case withdraw(Contender, QueueMachine.Departure)
-        case giveBack(Contender, Watch?, TimerThread.ID?)
+        case withdraw(Contender, QueueMachine.ExitReason)
+        case release(Contender, Watch?, TimerThread.ID?)
         case fail([TurnWaiter], Contender)
-        case refuse(TurnWaiter)
-        case look(Contender, node: Int)
+        case reject(TurnWaiter)
+        case listQueue(Contender, node: Int)
         case wake(at: Duration)
         /// Retains the share until the mutex is unlocked, so that it is never deallocated under the mutex.
-        case letGo(Share)
+        case dropShare(Share)
     }
 
     typealias Watch = (session: Session, id: WatchID)
@@ -33,7 +33,7 @@ extension ProcessTurns {
     /// hold the state mutex, so that those cannot change in the meantime.
     func prepare(_ state: inout State) -> [Work] {
         var work = workItems(&state)
-        if state.machine.node == .none, let share = state.share.take() { work.append(.letGo(share)) }
+        if state.machine.node == .none, let share = state.share.take() { work.append(.dropShare(share)) }
         return work
     }
 
@@ -52,8 +52,8 @@ extension ProcessTurns {
                 return .enter(contender)
             case .withdraw(let node, let waiter):
                 state.leaving[node] = waiter
-                return state.contenders[node].map { .withdraw($0, waiter.departure ?? .cancelled) }
-            case .giveBack(let node):
+                return state.contenders[node].map { .withdraw($0, waiter.exitReason ?? .cancelled) }
+            case .release(let node):
                 let watch = state.watch?.node == node ? state.watch : nil
                 if watch != nil { state.watch = nil }
                 // Keep the contender if it still has to notify the last task that stopped waiting.
@@ -64,11 +64,11 @@ extension ProcessTurns {
                 // Cancel a timer that is no longer needed, so that it does not retain this object.
                 let timer = state.machine.wakesAt == nil ? state.timer : nil
                 if timer != nil { state.timer = nil }
-                return contender.map { .giveBack($0, watch.map { ($0.session, $0.id) }, timer) }
+                return contender.map { .release($0, watch.map { ($0.session, $0.id) }, timer) }
             case .fail(let waiters, let node):
                 return state.contenders[node].map { .fail(waiters, $0) }
-            case .refuse(let waiter): return .refuse(waiter)
-            case .look(let node): return state.contenders[node].map { .look($0, node: node) }
+            case .reject(let waiter): return .reject(waiter)
+            case .listQueue(let node): return state.contenders[node].map { .listQueue($0, node: node) }
             case .wake(let due): return .wake(at: due)
             }
         }
@@ -83,12 +83,12 @@ extension ProcessTurns {
 
     private func contender(_ node: Int, onlyIfAvailable: Bool) -> Contender {
         // Capture `self` strongly, because it must receive reports for as long as the contender is in the queue.
-        let driver = QueueDriver(entrance, onlyIfAvailable: onlyIfAvailable, takesTurns: true) { [self] in
-            positionTold(node, $0)
+        let driver = QueueDriver(lockQueue, onlyIfAvailable: onlyIfAvailable, takesTurns: true) { [self] in
+            handlePosition(node, $0)
         }
         // During a graceful shutdown, the contender keeps waiting for as long as any local task does.
-        return Contender(entrance, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: true) {
-            [self] in told(node, $0)
+        return Contender(lockQueue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: true) {
+            [self] in handleReport(node, $0)
         }
     }
 
@@ -108,22 +108,22 @@ extension ProcessTurns {
     func perform(_ work: [Work]) {
         for item in work {
             switch item {
-            case .grant(let waiter, let turn): waiter.conclude(.granted(turn))
-            case .lose(let turn, let reason): turn.lost(reason)
+            case .grant(let waiter, let turn): waiter.finishWait(.granted(turn))
+            case .lose(let turn, let reason): turn.handleLoss(reason)
             case .enter(let contender): contender.driver.enterQueue()
-            case .withdraw(let contender, let reason): contender.giveUp(reason)
-            case .giveBack(let contender, let watch, let timer):
+            case .withdraw(let contender, let reason): contender.abandonWait(reason)
+            case .release(let contender, let watch, let timer):
                 contender.requestRelease()
                 if let timer { TimerThread.shared.cancel(timer) }
-                if let watch { watch.session.forgetWatch(watch.id) }
+                if let watch { watch.session.unsubscribe(from: watch.id) }
             case .fail(let waiters, let contender):
-                let reason = contender.departed?.reason ?? .cancelled
-                for waiter in waiters { waiter.conclude(.departed(reason, contender)) }
-            case .refuse(let waiter): waiter.conclude(.left(.unavailable, ahead: 0))
-            case .look(let contender, let node): look(contender, node)
+                let reason = contender.exitInfo?.reason ?? .cancelled
+                for waiter in waiters { waiter.finishWait(.contenderExited(reason, contender)) }
+            case .reject(let waiter): waiter.finishWait(.left(.unavailable, ahead: 0))
+            case .listQueue(let contender, let node): listQueue(contender, node)
             case .wake(let due):
                 wake(at: due)
-            case .letGo: break
+            case .dropShare: break
             }
         }
     }

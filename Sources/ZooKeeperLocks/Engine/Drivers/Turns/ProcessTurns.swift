@@ -26,18 +26,18 @@ final class ProcessTurns: Sendable {
         /// The most recently reported queue position, and the znode that it applies to.
         var position: (node: Int, reported: QueuePosition)?
         /// The most recent znode that had to wait behind other contenders.
-        var hasWaited: Int?
+        var lastContendedNode: Int?
         /// Keeps these turns registered so that newly created locks find them; `nil` when no znode exists or is needed.
         var share: Share?
     }
 
     /// Determines how the znode is created.
-    let entrance: QueueEntrance
+    let lockQueue: LockQueue
     let state: Locked<State>
     let start = Uptime.now
 
-    init(_ lockQueue: QueueEntrance, maxConsecutive: Int, linger: Duration) {
-        self.entrance = lockQueue
+    init(_ lockQueue: LockQueue, maxConsecutive: Int, linger: Duration) {
+        self.lockQueue = lockQueue
         state = Locked(
             State(machine: Machine(maxConsecutive: maxConsecutive, linger: linger.bounded)))
     }
@@ -47,7 +47,7 @@ final class ProcessTurns: Sendable {
     // MARK: Task requests
 
     /// Takes a turn if one is available without waiting.
-    func take() -> LocalTurn? {
+    func takeTurn() -> LocalTurn? {
         while true {
             let (turn, work) = state.withLock { state -> (LocalTurn?, [Work]) in
                 guard let turn = state.machine.take(), let contender = state.contenders[turn.node] else {
@@ -58,7 +58,7 @@ final class ProcessTurns: Sendable {
             perform(work)
             guard let turn else { return nil }
             // The lease may have expired without the loss having been reported yet.
-            guard turn.contender.lossByNow(nil) != nil else { return turn }
+            guard turn.contender.currentLoss(nil) != nil else { return turn }
             turn.requestRelease()
         }
     }
@@ -68,9 +68,9 @@ final class ProcessTurns: Sendable {
     /// - Parameter share: The requested lock's reference to these turns.
     /// - Returns: The number of tasks ahead in this process if the task was rejected because it cannot wait for them;
     ///   otherwise `nil`.
-    func ask(_ waiter: TurnWaiter, mayWait: Bool, for share: Share) -> Int? {
-        let (result, contender, queued) = step { state -> (Machine.Answer, Contender?, QueuePosition?) in
-            let result = state.machine.ask(waiter, mayWait: mayWait)
+    func requestTurn(_ waiter: TurnWaiter, mayWait: Bool, for share: Share) -> Int? {
+        let (result, contender, queued) = step { state -> (Machine.TurnResponse, Contender?, QueuePosition?) in
+            let result = state.machine.request(waiter, mayWait: mayWait)
             state.share = share
             if case .entering(let node, _) = state.machine.node, let position = state.position, position.node == node {
                 return (result, nil, position.reported)
@@ -79,7 +79,7 @@ final class ProcessTurns: Sendable {
                 return (result, nil, nil)
             }
             if case .taken(let turn) = result {
-                waiter.conclude(.granted(begin(turn, of: contender, &state)))
+                waiter.finishWait(.granted(begin(turn, of: contender, &state)))
             }
             return (result, contender, nil)
         }
@@ -90,37 +90,37 @@ final class ProcessTurns: Sendable {
                 position.ahead += ahead
                 onPosition(position)
             }
-            if let reason = waiter.waits(with: ticket) { leave(waiter, ticket, reason) }
+            if let reason = waiter.setTicket(ticket) { leave(waiter, ticket, reason) }
             // Tasks that are already queued are notified when a shutdown begins. This check covers those that join
             // later.
             leaveIfShuttingDown(waiter)
-        case .refused(let ahead): return ahead
+        case .rejected(let ahead): return ahead
         }
         return nil
     }
 
     private func leaveIfShuttingDown(_ waiter: TurnWaiter) {
-        if entrance.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { leave(waiter, .shuttingDown) }
+        if lockQueue.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { leave(waiter, .shuttingDown) }
     }
 
-    func leave(_ waiter: TurnWaiter, _ reason: QueueMachine.Departure) {
+    func leave(_ waiter: TurnWaiter, _ reason: QueueMachine.ExitReason) {
         if let ticket = waiter.leave(reason) { leave(waiter, ticket, reason) }
     }
 
-    private func leave(_ waiter: TurnWaiter, _ ticket: UInt64, _ reason: QueueMachine.Departure) {
+    private func leave(_ waiter: TurnWaiter, _ ticket: UInt64, _ reason: QueueMachine.ExitReason) {
         let now = now
         let leave = step { $0.machine.leave(ticket, at: now) }
-        if case .left(_, let ahead) = leave { waiter.conclude(.left(reason, ahead: ahead)) }
+        if case .left(_, let ahead) = leave { waiter.finishWait(.left(reason, ahead: ahead)) }
     }
 
     /// Ends a turn.
     ///
     /// - Returns: The contender, if it now leaves the queue and no new contender replaces it; otherwise `nil`.
     @discardableResult
-    func ended(_ turn: LocalTurn) -> Contender? {
+    func endTurn(_ turn: LocalTurn) -> Contender? {
         let node = turn.turn.node
         // Never pass an expired lease on to the next turn.
-        if let loss = turn.contender.lossByNow(nil) { lost(node, loss) }
+        if let loss = turn.contender.currentLoss(nil) { lost(node, loss) }
         let now = now
         return step { state in
             if state.holder === turn { state.holder = nil }
@@ -138,7 +138,7 @@ final class ProcessTurns: Sendable {
     }
 
     /// The contender that is waiting in the queue on behalf of this process, or `nil` if there is none.
-    var entering: Contender? {
+    var waitingContender: Contender? {
         state.withLock { state in
             guard case .entering(let node, _) = state.machine.node else { return nil }
             return state.contenders[node]
@@ -147,65 +147,67 @@ final class ProcessTurns: Sendable {
 
     // MARK: Contender reports
 
-    func told(_ node: Int, _ report: Contender.Report) {
+    func handleReport(_ node: Int, _ report: Contender.Report) {
         switch report {
-        case .happened(let event): forward(event, node)
-        case .clientShutsDown:
+        case .leaseEvent(let event): forward(event, node)
+        case .clientShuttingDown:
             step { $0.machine.revoked(node) }
-            for waiter in state.withLock(\.machine.line.waiting) { leaveIfShuttingDown(waiter) }
-        case .concluded(.granted(let grant)):
+            for waiter in state.withLock(\.machine.waiters.waiting) { leaveIfShuttingDown(waiter) }
+        case .waitFinished(.granted(let grant)):
             guard let contender = state.withLock({ $0.contenders[node] }) else { return }
             let work = state.withLock { state in
-                state.machine.granted(node, czxid: grant.own.czxid, hasWaited: state.hasWaited == node)
+                state.machine.granted(node, czxid: grant.own.czxid, hasWaited: state.lastContendedNode == node)
                 return prepare(&state)
             }
             contender.onLoss { [self] in lost(node, $0) }
             // The contender's machine is still busy with the grant; see ``MachineDriver/post(_:of:)``.
-            contender.driver.whenAtRest { [self] in
+            contender.driver.whenIdle { [self] in
                 perform(work)
                 // If a shutdown began in the meantime, there was no holder to notify, so apply it now.
-                if entrance.client.isShuttingDown { step { $0.machine.revoked(node) } }
+                if lockQueue.client.isShuttingDown { step { $0.machine.revoked(node) } }
             }
             if let waiter = state.withLock({ $0.leaving.removeValue(forKey: node) }) {
                 // The lock was granted despite the withdrawal, and is being released again.
                 state.withLock { _ = $0.contenders.removeValue(forKey: node) }
-                waiter.conclude(.departed(waiter.departure ?? .cancelled, contender))
+                waiter.finishWait(.contenderExited(waiter.exitReason ?? .cancelled, contender))
             }
-        case .concluded(.departed(let departed)):
+        case .waitFinished(.exited(let departed)):
             let contender = step { state in
-                state.machine.departed(node, isTaken: departed.reason == .unavailable)
+                state.machine.entryFailed(node, isTaken: departed.reason == .unavailable)
                 return state.contenders[node]
             }
             let waiter = state.withLock { state in
                 state.contenders[node] = nil
                 return state.leaving.removeValue(forKey: node)
             }
-            if let waiter, let contender { waiter.conclude(.departed(waiter.departure ?? .cancelled, contender)) }
+            if let waiter, let contender {
+                waiter.finishWait(.contenderExited(waiter.exitReason ?? .cancelled, contender))
+            }
         }
     }
 
     /// Forwards an event of the znode to the turn that is currently in progress.
     private func forward(_ event: LeaseEvent, _ node: Int) {
         let holder = step { state in
-            if event.isLasting {
+            if event.isSticky {
                 state.revocation = (node, event)
                 state.machine.revoked(node)
             }
             return state.holder?.turn.node == node ? state.holder : nil
         }
-        holder?.tell(event)
+        holder?.notify(event)
     }
 
     private func lost(_ node: Int, _ reason: LossReason) {
         step { $0.machine.lost(node, reason) }
     }
 
-    func positionTold(_ node: Int, _ position: QueuePosition) {
+    func handlePosition(_ node: Int, _ position: QueuePosition) {
         let waiters = state.withLock { state in
             let others = position.predecessor == state.previous ? position.ahead - 1 : position.ahead
-            if others > 0 { state.hasWaited = node }
+            if others > 0 { state.lastContendedNode = node }
             state.position = (node, position)
-            return state.machine.line.waiting
+            return state.machine.waiters.waiting
         }
         for (index, waiter) in waiters.enumerated() {
             guard let onPosition = waiter.onPosition else { continue }
@@ -217,31 +219,31 @@ final class ProcessTurns: Sendable {
 
     // MARK: Other contenders
 
-    func look(_ contender: Contender, _ node: Int) {
-        guard let session = contender.session else { return step { $0.machine.lookFailed(node) } }
-        let path = entrance.path
+    func listQueue(_ contender: Contender, _ node: Int) {
+        guard let session = contender.session else { return step { $0.machine.listingFailed(node) } }
+        let path = lockQueue.path
         do {
             let id = try session.reserveWatch(on: path, by: .children) { [self] result in
                 // Our znode already exists, so a change means that another contender has joined. The end of a session
                 // is reported separately.
-                if case .success = result { step { $0.machine.sawOthers(node) } }
+                if case .success = result { step { $0.machine.foundContenders(node) } }
             }
             let isNoLongerHeld = state.withLock { state in
                 guard case .held(node, _) = state.machine.node else { return true }
                 state.watch = (node, session, id)
                 return false
             }
-            if isNoLongerHeld { return session.forgetWatch(id) }
-            let deadline = ContinuousClock.now + entrance.client.configuration.requestTimeout
+            if isNoLongerHeld { return session.unsubscribe(from: id) }
+            let deadline = ContinuousClock.now + lockQueue.client.configuration.requestTimeout
             session.submit(.children(path, watch: id), deadline: deadline) { [self] result in
                 guard case .success(.children(let names, _)) = result else {
-                    return step { $0.machine.lookFailed(node) }
+                    return step { $0.machine.listingFailed(node) }
                 }
                 let isAlone = names.count { ContenderName($0) != nil } <= 1
-                step { isAlone ? $0.machine.sawNobody(node) : $0.machine.sawOthers(node) }
+                step { isAlone ? $0.machine.foundNoContenders(node) : $0.machine.foundContenders(node) }
             }
         } catch {
-            step { $0.machine.lookFailed(node) }
+            step { $0.machine.listingFailed(node) }
         }
     }
 }

@@ -6,16 +6,16 @@ final class TurnWaiter: Sendable {
     enum Outcome: Sendable {
         case granted(LocalTurn)
         /// The task left the local queue. `ahead` is the number of tasks that were ahead of it in this process.
-        case left(QueueMachine.Departure, ahead: Int)
+        case left(QueueMachine.ExitReason, ahead: Int)
         /// The shared contender failed to enter the queue, or was withdrawn from it.
-        case departed(QueueMachine.Departure, Contender)
+        case contenderExited(QueueMachine.ExitReason, Contender)
     }
 
     private struct State {
         var continuation: UnsafeContinuation<Void, Never>?
         var outcome: Outcome?
         var ticket: UInt64?
-        var departure: QueueMachine.Departure?
+        var exitReason: QueueMachine.ExitReason?
         var timer: TimerThread.ID?
     }
 
@@ -34,7 +34,7 @@ final class TurnWaiter: Sendable {
     var outcome: Outcome? { state.withLock { $0.outcome } }
 
     /// The reason why the task wants to stop waiting, or `nil` if it wants to continue.
-    var departure: QueueMachine.Departure? { state.withLock { $0.departure } }
+    var exitReason: QueueMachine.ExitReason? { state.withLock { $0.exitReason } }
 
     /// Resumes `continuation` when there is an outcome.
     func wait(_ continuation: UnsafeContinuation<Void, Never>) {
@@ -48,14 +48,14 @@ final class TurnWaiter: Sendable {
     /// Stores the ticket that identifies the task in the local queue.
     ///
     /// - Returns: The exit reason if the task stopped waiting before it had a ticket; otherwise `nil`.
-    func waits(with ticket: UInt64) -> QueueMachine.Departure? {
+    func setTicket(_ ticket: UInt64) -> QueueMachine.ExitReason? {
         state.withLock { state in
             state.ticket = ticket
-            return state.departure
+            return state.exitReason
         }
     }
 
-    func waits(until timer: TimerThread.ID) {
+    func setTimer(_ timer: TimerThread.ID) {
         let hasOutcome = state.withLock { state in
             state.timer = timer
             return state.outcome != nil
@@ -67,16 +67,16 @@ final class TurnWaiter: Sendable {
     ///
     /// - Returns: The ticket to remove from the local queue, or `nil` if the task has no ticket yet or is already
     ///   leaving.
-    func leave(_ reason: QueueMachine.Departure) -> UInt64? {
+    func leave(_ reason: QueueMachine.ExitReason) -> UInt64? {
         state.withLock { state in
-            guard state.departure == nil else { return nil }
-            state.departure = reason
+            guard state.exitReason == nil else { return nil }
+            state.exitReason = reason
             return state.ticket
         }
     }
 
     /// Records the outcome and resumes the task. Later outcomes are ignored.
-    func conclude(_ outcome: Outcome) {
+    func finishWait(_ outcome: Outcome) {
         let settled = state.withLock { state -> (UnsafeContinuation<Void, Never>?, TimerThread.ID?)? in
             guard state.outcome == nil else { return nil }
             state.outcome = outcome

@@ -11,25 +11,25 @@ extension MultiLockMachine {
         case .ended: return actions.append(.end)
         default: return
         }
-        guard departure == nil else { return finish() }
+        guard exitReason == nil else { return finish() }
         self.uuid = uuid
         self.isConnected = isConnected
-        self.isVacant = expectsEmptyQueue
+        self.expectsEmptyQueue = expectsEmptyQueue
         begin(.enter)
     }
 
     mutating func created(_ result: Result<Entered, RequestFailure>, _ isFirst: Bool) {
         guard case .entering(_, var listings) = phase else { return }
-        if isVacant { complete(&listings, after: result, isFirst) }
-        become(.entering(created: result, listings))
+        if expectsEmptyQueue { complete(&listings, after: result, isFirst) }
+        transition(to: .entering(created: result, listings))
         handleCreateResult()
     }
 
     /// Fills in the listings that the create response implies. If it implies none, this requests real listings.
     private mutating func complete(
-        _ listings: inout Look, after created: Result<Entered, RequestFailure>, _ isFirst: Bool
+        _ listings: inout Listings, after created: Result<Entered, RequestFailure>, _ isFirst: Bool
     ) {
-        isVacant = false
+        expectsEmptyQueue = false
         switch created {
         case .success(let entered) where isFirst: listings.listed = entered.names.map { .success([$0]) }
         case .failure(let failure): listings.listed = Array(repeating: .failure(failure), count: count)
@@ -37,15 +37,15 @@ extension MultiLockMachine {
         }
     }
 
-    mutating func looked(_ update: (inout Look) -> Void) {
+    mutating func updateListings(_ update: (inout Listings) -> Void) {
         switch phase {
         case .entering(let created, var listings):
             update(&listings)
-            become(.entering(created: created, listings))
+            transition(to: .entering(created: created, listings))
             handleCreateResult()
         case .recovering(let flushed, var listings, let isSecondCheck):
             update(&listings)
-            become(.recovering(flushed: flushed, listings, isSecondCheck: isSecondCheck))
+            transition(to: .recovering(flushed: flushed, listings, isSecondCheck: isSecondCheck))
             handleRecoveryResult()
         default:
             break
@@ -61,11 +61,11 @@ extension MultiLockMachine {
             handleEntered(entered, listings)
         case .failure(let failure) where failure.outcomeIsUnknown:
             begin(.recover(isSecondCheck: false))
-        case .failure where departure != nil:
+        case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
-            parentAttempts < QueueMachine.maximumParentAttempts ? begin(.makeParents) : fail(failure, "create")
+            parentAttempts < QueueMachine.maximumParentAttempts ? begin(.createParents) : fail(failure, "create")
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
         case .failure(let failure):
@@ -73,37 +73,37 @@ extension MultiLockMachine {
         }
     }
 
-    mutating func parentMade(_ queue: Int, _ result: Result<Void, RequestFailure>) {
-        guard case .makingParents(var made) = phase else { return }
+    mutating func parentCreated(_ queue: Int, _ result: Result<Void, RequestFailure>) {
+        guard case .creatingParents(var made) = phase else { return }
         made[queue] = result
-        become(.makingParents(made))
+        transition(to: .creatingParents(made))
         let all = made.compactMap { $0 }
         guard all.count == count else { return }
         let failed = all.enumerated().compactMap { queue, result -> (queue: Int, failure: RequestFailure)? in
             if case .failure(let failure) = result { (queue, failure) } else { nil }
         }
         if let (queue, failure) = failed.first(where: { !$0.failure.isTransient && !$0.failure.outcomeIsUnknown }) {
-            culprit = queue
+            exitQueue = queue
             fail(failure, "create")
         } else if failed.isEmpty {
             parentAttempts += 1
             begin(.enter)
         } else {
-            retryLater(.makeParents)
+            retryLater(.createParents)
         }
     }
 
     /// Continues once the contender has a znode in every queue, first reading the transaction ID if it is not known.
-    private mutating func handleEntered(_ entered: Entered, _ listings: Look) {
-        guard departure == nil else { return leave(nodes(named: entered.names)) }
+    private mutating func handleEntered(_ entered: Entered, _ listings: Listings) {
+        guard exitReason == nil else { return leave(nodes(named: entered.names)) }
         if let czxid = entered.czxid { return checkLayoutAndWait(entered.names, listings, czxid: czxid) }
         step += 1
-        become(.identifying(names: entered.names, listings))
-        actions.append(.identify(Node(queue: 0, name: entered.names[0]), step: step))
+        transition(to: .readingCzxid(names: entered.names, listings))
+        actions.append(.readCzxid(Node(queue: 0, name: entered.names[0]), step: step))
     }
 
-    mutating func identified(_ result: Result<(czxid: Int64, isOurs: Bool), RequestFailure>) {
-        guard case .identifying(let names, let listings) = phase else { return }
+    mutating func czxidRead(_ result: Result<(czxid: Int64, isOurs: Bool), RequestFailure>) {
+        guard case .readingCzxid(let names, let listings) = phase else { return }
         switch result {
         case .success((let czxid, isOurs: true)):
             checkLayoutAndWait(names, listings, czxid: czxid)
@@ -122,12 +122,12 @@ extension MultiLockMachine {
         }
     }
 
-    private mutating func checkLayoutAndWait(_ names: [String], _ listings: Look, czxid: Int64) {
+    private mutating func checkLayoutAndWait(_ names: [String], _ listings: Listings, czxid: Int64) {
         guard let listed = listings.all, case .some(let found) = listings.layout else { return }
         switch found {
-        case .success(layout): place(names, listed, czxid: czxid)
+        case .success(layout): startWaiting(names, listed, czxid: czxid)
         case .success(let other):
-            departure = layout.map { .stripesDisagree(expected: $0, found: other) }
+            exitReason = layout.map { .stripeLayoutMismatch(expected: $0, found: other) }
             leave(nodes(named: names))
         case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: false))
         case .failure(let failure) where failure.code == .noNode: begin(.recover(isSecondCheck: false))
@@ -140,8 +140,8 @@ extension MultiLockMachine {
     }
 
     private mutating func fail(_ failure: RequestFailure, _ operation: String, leaving names: [String] = []) {
-        departure = .failed(failure, operation: operation)
-        culprit = culprit ?? failure.failedOperation
+        exitReason = .failed(failure, operation: operation)
+        exitQueue = exitQueue ?? failure.failedOperation
         names.isEmpty ? finish() : leave(nodes(named: names))
     }
 
@@ -149,7 +149,7 @@ extension MultiLockMachine {
 
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
         guard case .recovering(_, let listings, let isSecondCheck) = phase else { return }
-        become(.recovering(flushed: result, listings, isSecondCheck: isSecondCheck))
+        transition(to: .recovering(flushed: result, listings, isSecondCheck: isSecondCheck))
         handleRecoveryResult()
     }
 
@@ -172,20 +172,20 @@ extension MultiLockMachine {
                 return retryLater(.recover(isSecondCheck: isSecondCheck))
             case .failure(let failure):
                 let prefix = policy.prefix(uuid: uuid)
-                actions.append(.leaveBehind(Node(queue: queue, name: prefix), failure))
-                culprit = queue
-                departure = departure ?? .failed(failure, operation: "children")
+                actions.append(.reportOrphan(Node(queue: queue, name: prefix), failure))
+                exitQueue = queue
+                exitReason = exitReason ?? .failed(failure, operation: "children")
             }
         }
         attempts = 0
         handleRecoveryResult(found, listings, isSecondCheck)
     }
 
-    private mutating func handleRecoveryResult(_ found: [Node], _ listings: Look, _ isSecondCheck: Bool) {
-        if departure != nil {
+    private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings, _ isSecondCheck: Bool) {
+        if exitReason != nil {
             guard found.isEmpty, !isSecondCheck else { return leave(found) }
-            become(.resting(.recover(isSecondCheck: true)))
-            return pause(.untilStragglersAreGone)
+            transition(to: .delayed(.recover(isSecondCheck: true)))
+            return pause(.untilStaleRequestsExpire)
         }
         if found.isEmpty { return begin(.enter) }
         // Exactly one znode in each queue means that the transaction succeeded and that its znodes are intact.

@@ -6,39 +6,39 @@ import ZooKeeper
 extension MultiLockMachine {
     /// The contender's znodes, one for each queue.
     var nodes: [Node] {
-        queues.indices.compactMap { queue in places[queue].map { Node(queue: queue, name: $0) } }
+        queues.indices.compactMap { queue in nodeNames[queue].map { Node(queue: queue, name: $0) } }
     }
 
-    mutating func forgetPlaces() {
+    mutating func resetQueues() {
         lastQueueStep = max(lastQueueStep, queues.map(\.step).max() ?? 0)
-        (queues, places, heads) = ([], [:], [])
-        isDisplaced = false
+        (queues, nodeNames, heads) = ([], [:], [])
+        hasLostPosition = false
         revocation = nil
     }
 
     /// Creates a machine for each queue and starts it with the contender's znode and the queue's listing.
-    mutating func place(_ names: [String], _ listed: [Result<QueueListing, RequestFailure>], czxid: Int64) {
+    mutating func startWaiting(_ names: [String], _ listed: [Result<QueueListing, RequestFailure>], czxid: Int64) {
         attempts = 0
         parentAttempts = 0
         self.czxid = czxid
-        forgetPlaces()
-        become(.waiting)
+        resetQueues()
+        transition(to: .waiting)
         for (queue, name) in names.enumerated() {
             var machine = QueueMachine(
-                onlyIfAvailable: onlyIfAvailable, isPlaced: !rules.reentersAlone, policy: policy)
+                onlyIfAvailable: onlyIfAvailable, isPartOfMultiLock: !injectedBugs.reentersOnlyOneQueue, policy: policy)
             // Start above all earlier step numbers, so that responses meant for previous machines are ignored.
             machine.step = lastQueueStep + 1
             queues.append(machine)
-            places[queue] = name
+            nodeNames[queue] = name
         }
         for (queue, name) in names.enumerated() {
-            let own = QueueMachine.Own(name: name, czxid: czxid)
-            deliver(.placed(own, uuid: uuid, isConnected: isConnected, listed[queue]), to: queue)
+            let own = QueueMachine.OwnNode(name: name, czxid: czxid)
+            deliver(.nodeAssigned(own, uuid: uuid, isConnected: isConnected, listed[queue]), to: queue)
         }
         evaluateQueues()
     }
 
-    mutating func pass(_ event: QueueMachine.Event, to queue: Int) {
+    mutating func forward(_ event: QueueMachine.Event, to queue: Int) {
         guard queues.indices.contains(queue) else { return }
         deliver(event, to: queue)
         evaluateQueues()
@@ -52,26 +52,28 @@ extension MultiLockMachine {
     /// Delivers an event to the machine of one queue. That machine always sees a valid lease, because the real lease is
     /// checked only once, when the contender is at the head of all queues.
     private mutating func deliver(_ event: QueueMachine.Event, to queue: Int) {
-        if rules.reentersAlone, case .created(.success(let own), _) = event { places[queue] = own.name }
+        if injectedBugs.reentersOnlyOneQueue, case .created(.success(let own), _) = event {
+            nodeNames[queue] = own.name
+        }
         for action in queues[queue].handle(event) {
             switch action {
             case .grant:
                 heads.insert(queue)
                 newHeads.insert(queue)
-            case .displaced:
-                isDisplaced = true
+            case .positionLost:
+                hasLostPosition = true
             case .lose(let reason):
                 // Our znode at the head of this queue has been deleted.
-                isHeld ? lose(reason) : (isDisplaced = true)
-            case .tellRevocation(let request):
+                isHeld ? lose(reason) : (hasLostPosition = true)
+            case .notifyRevocation(let request):
                 revocation = request
-                if isHeld { actions.append(.tellRevocation(request)) }
-            case .list, .listAndWatch, .watch, .look, .pause, .tellPosition:
+                if isHeld { actions.append(.notifyRevocation(request)) }
+            case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition:
                 actions.append(.inQueue(queue, action))
-            case .create, .makeParents, .flush, .readNode:
-                if rules.reentersAlone { actions.append(.inQueue(queue, action)) }
-            case .poke, .replace, .tellDowngrade, .prove, .delete, .yield, .depart, .awaitSession,
-                .leaveBehind, .cannotPoke, .end:
+            case .create, .createParents, .flush, .readNode:
+                if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
+            case .touch, .replace, .notifyDowngrade, .verify, .delete, .yield, .reportExit, .awaitSession,
+                .reportOrphan, .reportTouchFailure, .end:
                 // Ignored, because this machine makes these decisions for all queues together.
                 break
             }
@@ -80,7 +82,7 @@ extension MultiLockMachine {
 
     private var isInQueues: Bool {
         switch phase {
-        case .waiting, .proving, .stalled(.prove), .resting(.prove): true
+        case .waiting, .verifying, .awaitingRetry(.verify), .delayed(.verify): true
         default: false
         }
     }
@@ -88,41 +90,41 @@ extension MultiLockMachine {
     /// Decides how to proceed after the state of any queue has changed.
     private mutating func evaluateQueues() {
         guard isInQueues else { return }
-        if let queue = queues.firstIndex(where: { $0.departure != nil }) {
-            departure = queues[queue].departure
-            culprit = queue
+        if let queue = queues.firstIndex(where: { $0.exitReason != nil }) {
+            exitReason = queues[queue].exitReason
+            exitQueue = queue
             return leave(nodes)
         }
         // A znode is missing or has a duplicate. Find the remaining znodes, delete them and enter all queues again.
-        if isDisplaced { return begin(.recover(isSecondCheck: false)) }
+        if hasLostPosition { return begin(.recover(isSecondCheck: false)) }
         guard case .waiting = phase, heads.count == count else { return }
         // In queues where the contender became the head earlier, its znode must be watched in the current connection.
         // Otherwise the znode could have been deleted unnoticed.
         let nodesAreKnownToExist = heads.allSatisfy { newHeads.contains($0) || queues[$0].watchesOwnNode }
-        nodesAreKnownToExist && leaseIsValid ? grant() : begin(.prove)
+        nodesAreKnownToExist && leaseIsValid ? grant() : begin(.verify)
     }
 
     private mutating func grant() {
-        become(.held(isLost: false))
+        transition(to: .held(isLost: false))
         actions.append(.grant(nodes, czxid: czxid))
-        if let revocation { actions.append(.tellRevocation(revocation)) }
+        if let revocation { actions.append(.notifyRevocation(revocation)) }
     }
 
-    mutating func proved(_ result: Result<Void, RequestFailure>) {
-        guard case .proving = phase else { return }
+    mutating func verified(_ result: Result<Void, RequestFailure>) {
+        guard case .verifying = phase else { return }
         switch result {
         case .success where leaseIsValid:
             grant()
         case .success:
-            become(.resting(.prove))
-            pause(.untilNextProof)
+            transition(to: .delayed(.verify))
+            pause(.untilNextQuorumWrite)
         case .failure(let failure) where failure.code == .noNode:
             begin(.recover(isSecondCheck: false))
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            retryLater(.prove)
+            retryLater(.verify)
         case .failure(let failure):
-            departure = .failed(failure, operation: "check")
-            culprit = failure.failedOperation
+            exitReason = .failed(failure, operation: "check")
+            exitQueue = failure.failedOperation
             leave(nodes)
         }
     }
@@ -132,20 +134,20 @@ extension MultiLockMachine {
     mutating func connected() {
         isConnected = true
         forwardToAll(.connected)
-        if case .stalled(let next) = phase { begin(next) }
-        removeStrays()
+        if case .awaitingRetry(let next) = phase { begin(next) }
+        retryPendingDeletes()
     }
 
     mutating func suspended() {
         isConnected = false
         forwardToAll(.suspended)
         // The clean-up may take until the session ends, so do not make callers wait for it.
-        depart()
+        reportExit()
     }
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
         isConnected = false
-        strays = [:]
+        pendingDeletes = [:]
         let before = phase
         switch before {
         case .ended:
@@ -155,25 +157,25 @@ extension MultiLockMachine {
         case .held(let isLost):
             if !isLost { actions.append(.lose(LossReason(code))) }
             finish()
-        case _ where departure != nil:
+        case _ where exitReason != nil:
             finish()
         // See the explanation in ``QueueMachine/sessionEnded(_:)``.
         case _ where code == .sessionExpired || code == .authenticationFailed && isInQueues:
             // All positions are lost. The contender enters all queues together in the next session.
-            forgetPlaces()
-            become(.betweenSessions)
+            resetQueues()
+            transition(to: .betweenSessions)
             actions.append(.awaitSession)
         default:
-            departure = .failed(RequestFailure(code), operation: "acquire")
+            exitReason = .failed(RequestFailure(code), operation: "acquire")
             finish()
         }
     }
 
     // MARK: Lease
 
-    mutating func nodeGone(_ node: Node) {
-        guard places[node.queue] == node.name else { return }
-        pass(.nodeGone(node.name), to: node.queue)
+    mutating func nodeMissing(_ node: Node) {
+        guard nodeNames[node.queue] == node.name else { return }
+        forward(.nodeMissing(node.name), to: node.queue)
     }
 
     mutating func leaseEnded(_ reason: LossReason) {
@@ -181,23 +183,23 @@ extension MultiLockMachine {
     }
 
     private mutating func lose(_ reason: LossReason) {
-        become(.held(isLost: true))
+        transition(to: .held(isLost: true))
         actions.append(.lose(reason))
     }
 
-    struct ProvenNode: Hashable, Sendable {
+    struct HeartbeatNodes: Hashable, Sendable {
         var nodes: [Node]
         var isHeld: Bool
     }
 
     /// The znodes whose existence the session's heartbeats should check. For a holder, this includes all of its znodes.
     /// For a contender that may be granted the lock soon, one is enough, because only the session needs to be verified.
-    var provenNode: ProvenNode? {
+    var heartbeatNodes: HeartbeatNodes? {
         switch phase {
-        case .held(isLost: false): ProvenNode(nodes: nodes, isHeld: true)
-        case .proving: ProvenNode(nodes: Array(nodes.prefix(1)), isHeld: false)
-        case .waiting where queues.allSatisfy { $0.provenNode != nil }:
-            ProvenNode(nodes: Array(nodes.prefix(1)), isHeld: false)
+        case .held(isLost: false): HeartbeatNodes(nodes: nodes, isHeld: true)
+        case .verifying: HeartbeatNodes(nodes: Array(nodes.prefix(1)), isHeld: false)
+        case .waiting where queues.allSatisfy { $0.heartbeatNode != nil }:
+            HeartbeatNodes(nodes: Array(nodes.prefix(1)), isHeld: false)
         default: nil
         }
     }
@@ -223,35 +225,36 @@ extension QueueMachine {
 /// Handles leaving all queues. The contender deletes only its own znodes, in one transaction or, if some are already
 /// missing, one at a time. It retries until all of them are deleted or the session ends.
 extension MultiLockMachine {
-    mutating func giveUp(_ reason: QueueMachine.Departure) {
-        guard departure == nil else { return }
+    mutating func giveUp(_ reason: QueueMachine.ExitReason) {
+        guard exitReason == nil else { return }
         switch phase {
         case .held, .leaving(isReturning: false), .ended:
             return
-        case .waiting, .proving, .stalled(.prove), .resting(.prove):
-            departure = reason
+        case .waiting, .verifying, .awaitingRetry(.verify), .delayed(.verify):
+            exitReason = reason
             leave(nodes)
-        case .identifying(let names, _):
-            departure = reason
+        case .readingCzxid(let names, _):
+            exitReason = reason
             leave(names.enumerated().map { Node(queue: $0, name: $1) })
-        case .idle, .betweenSessions, .makingParents, .stalled(.enter), .stalled(.makeParents), .resting(.enter),
-            .resting(.makeParents):
-            departure = reason
+        case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
+            .delayed(.enter),
+            .delayed(.createParents):
+            exitReason = reason
             finish()
-        case .entering, .recovering, .stalled(.recover), .resting(.recover), .leaving(isReturning: true):
+        case .entering, .recovering, .awaitingRetry(.recover), .delayed(.recover), .leaving(isReturning: true):
             // Znodes may exist, but that is not known until the response arrives.
-            departure = reason
-            if !isConnected { depart() }
+            exitReason = reason
+            if !isConnected { reportExit() }
         }
     }
 
     mutating func release() {
         guard case .held(let isLost) = phase else { return }
-        departure = .released
+        exitReason = .released
         let nodes = nodes
         guard !isLost else { return leave(nodes) }
         for node in nodes {
-            actions.append(.inQueue(node.queue, .yield(QueueMachine.Own(name: node.name, czxid: czxid))))
+            actions.append(.inQueue(node.queue, .yield(QueueMachine.OwnNode(name: node.name, czxid: czxid))))
         }
         leave(nodes, recording: queues.indices.filter { queues[$0].hasWaited && queues[$0].parentIsOurs == true })
     }
@@ -259,20 +262,20 @@ extension MultiLockMachine {
     mutating func leave(_ nodes: [Node], recording: [Int] = [], isReturning: Bool = false) {
         recordPosition()
         let first = queues.indices.filter { queues[$0].firstNode != nil }
-        forgetPlaces()
-        become(.leaving(isReturning: isReturning))
+        resetQueues()
+        transition(to: .leaving(isReturning: isReturning))
         guard !nodes.isEmpty else { return finishIfClean() }
-        for node in nodes { strays[node] = true }
+        for node in nodes { pendingDeletes[node] = true }
         actions.append(.removeAll(nodes, recording: recording, first: first))
-        if !isConnected { depart() }
+        if !isConnected { reportExit() }
     }
 
     /// Records the contender's position, to report to a caller that does not get the lock.
     private mutating func recordPosition() {
-        guard let queue = culprit ?? queues.indices.first(where: { !heads.contains($0) }),
-            queues.indices.contains(queue), let ahead = queues[queue].lastLook
+        guard let queue = exitQueue ?? queues.indices.first(where: { !heads.contains($0) }),
+            queues.indices.contains(queue), let ahead = queues[queue].lastKnownPosition
         else { return }
-        lastLook = (queue, ahead)
+        lastKnownPosition = (queue, ahead)
     }
 
     // MARK: Deleting znodes
@@ -281,64 +284,65 @@ extension MultiLockMachine {
         guard case .leaving = phase else { return }
         switch result {
         case .success:
-            strays = [:]
+            pendingDeletes = [:]
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            for node in strays.keys { strays[node] = false }
+            for node in pendingDeletes.keys { pendingDeletes[node] = false }
             attempts += 1
             pause(.backOff(attempt: attempts))
         case .failure:
             // Either a znode was already missing or the contender has no permission to write to a parent. Delete the
             // znodes one at a time.
-            for node in strays.keys { strays[node] = false }
-            removeStrays()
+            for node in pendingDeletes.keys { pendingDeletes[node] = false }
+            retryPendingDeletes()
         }
         finishIfClean()
     }
 
-    mutating func removeStrays() {
-        for node in strays.keys.sorted(by: { ($0.queue, $0.name) < ($1.queue, $1.name) }) where strays[node] == false {
-            strays[node] = true
+    mutating func retryPendingDeletes() {
+        for node in pendingDeletes.keys.sorted(by: { ($0.queue, $0.name) < ($1.queue, $1.name) })
+        where pendingDeletes[node] == false {
+            pendingDeletes[node] = true
             actions.append(.remove(node))
         }
     }
 
     mutating func removed(_ node: Node, _ result: Result<Void, RequestFailure>) {
-        guard strays[node] != nil else { return }
+        guard pendingDeletes[node] != nil else { return }
         switch result {
         case .success:
-            strays[node] = nil
+            pendingDeletes[node] = nil
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
-            strays[node] = nil
+            pendingDeletes[node] = nil
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            strays[node] = false
+            pendingDeletes[node] = false
             attempts += 1
             actions.append(.pause(.backOff(attempt: attempts), step: step))
         case .failure(let failure):
-            strays[node] = nil
-            actions.append(.leaveBehind(node, failure))
+            pendingDeletes[node] = nil
+            actions.append(.reportOrphan(node, failure))
         }
         finishIfClean()
     }
 
     private mutating func finishIfClean() {
-        guard case .leaving(let isReturning) = phase, strays.isEmpty else { return }
-        isReturning && departure == nil ? begin(.enter) : finish()
+        guard case .leaving(let isReturning) = phase, pendingDeletes.isEmpty else { return }
+        isReturning && exitReason == nil ? begin(.enter) : finish()
     }
 
     // MARK: End
 
     mutating func finish() {
         recordPosition()
-        forgetPlaces()
-        depart()
-        become(.ended)
+        resetQueues()
+        reportExit()
+        transition(to: .ended)
         actions.append(.end)
     }
 
-    mutating func depart() {
-        guard let reason = departure, !hasDeparted else { return }
-        hasDeparted = true
-        actions.append(.depart(reason, queue: culprit ?? lastLook?.queue, lastLook?.ahead))
+    mutating func reportExit() {
+        guard let reason = exitReason, !hasReportedExit else { return }
+        hasReportedExit = true
+        actions.append(.reportExit(reason, queue: exitQueue ?? lastKnownPosition?.queue, lastKnownPosition?.ahead))
     }
 }

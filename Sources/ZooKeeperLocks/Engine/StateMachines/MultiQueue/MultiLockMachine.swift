@@ -31,27 +31,27 @@ struct MultiLockMachine: Sendable {
     enum Event: Sendable {
         /// Enter all queues in the current session. `uuid` must never have been used before. `expectsEmptyQueue` is
         /// true if no other contender is expected in any queue.
-        case enter(uuid: String, isConnected: Bool, isVacant: Bool = false)
+        case enter(uuid: String, isConnected: Bool, expectsEmptyQueue: Bool = false)
         /// The result of creating the znodes. `isFirst` is true if the contender is known to be first in every queue.
         case created(Result<Entered, RequestFailure>, isFirst: Bool = false)
         case listed(step: Int, queue: Int, Result<QueueListing, RequestFailure>)
-        case looked(step: Int, Result<StripeLayout?, RequestFailure>)
-        case parentMade(step: Int, queue: Int, Result<Void, RequestFailure>)
-        case identified(step: Int, Result<(czxid: Int64, isOurs: Bool), RequestFailure>)
+        case layoutRead(step: Int, Result<StripeLayout?, RequestFailure>)
+        case parentCreated(step: Int, queue: Int, Result<Void, RequestFailure>)
+        case czxidRead(step: Int, Result<(czxid: Int64, isOurs: Bool), RequestFailure>)
         case flushed(step: Int, Result<Void, RequestFailure>)
-        case proved(step: Int, Result<Void, RequestFailure>)
+        case verified(step: Int, Result<Void, RequestFailure>)
         case removedAll(Result<Void, RequestFailure>)
         case removed(Node, Result<Void, RequestFailure>)
         /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
-        case nodeGone(Node)
+        case nodeMissing(Node)
         case leaseEnded(LossReason)
         case paused(step: Int)
         case connected
         case suspended
         case sessionEnded(ZooKeeperError.Code)
-        case giveUp(QueueMachine.Departure)
-        case patienceEnded
+        case giveUp(QueueMachine.ExitReason)
+        case cleanupTimedOut
         case release
     }
 
@@ -62,15 +62,15 @@ struct MultiLockMachine: Sendable {
         /// List all queues.
         case list(step: Int)
         /// Read the stripe layout from the parent of the stripes.
-        case look(step: Int)
+        case readLayout(step: Int)
         /// Create the paths of all queues.
-        case makeParents(step: Int)
+        case createParents(step: Int)
         /// Read the ID of the transaction that created the znode.
-        case identify(Node, step: Int)
+        case readCzxid(Node, step: Int)
         /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
-        case prove([Node], step: Int)
+        case verify([Node], step: Int)
         /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the
         /// last head. `first` lists the queues in which the znode was known to be first.
         case removeAll([Node], recording: [Int], first: [Int] = [])
@@ -80,23 +80,23 @@ struct MultiLockMachine: Sendable {
         case pause(QueueMachine.Pause, step: Int)
         case grant([Node], czxid: Int64)
         case lose(LossReason)
-        case tellRevocation(RevocationRequest)
+        case notifyRevocation(RevocationRequest)
         /// Resume the waiting callers. `queue` is the queue that caused the exit, if a single one did.
-        case depart(QueueMachine.Departure, queue: Int?, QueueView.Ahead?)
+        case reportExit(QueueMachine.ExitReason, queue: Int?, QueueView.Ahead?)
         case awaitSession
-        case leaveBehind(Node, RequestFailure)
+        case reportOrphan(Node, RequestFailure)
         case end
     }
 
     enum Step: Hashable, Sendable {
         case enter
-        case makeParents
+        case createParents
         case recover(isSecondCheck: Bool)
-        case prove
+        case verify
     }
 
     /// The responses to the reads that are sent together with the entry transaction or the flush.
-    struct Look: Sendable {
+    struct Listings: Sendable {
         var listed: [Result<QueueListing, RequestFailure>?]
         /// The stripe layout. It is not requested unless the locks are stripes.
         var layout: Result<StripeLayout?, RequestFailure>?
@@ -111,18 +111,18 @@ struct MultiLockMachine: Sendable {
         case idle
         /// A step failed with a transient error. It is retried after a back-off or when the session reconnects,
         /// whichever comes first.
-        case stalled(Step)
+        case awaitingRetry(Step)
         /// A step begins when the current pause ends.
-        case resting(Step)
-        case entering(created: Result<Entered, RequestFailure>?, Look)
-        case makingParents([Result<Void, RequestFailure>?])
-        case identifying(names: [String], Look)
-        case recovering(flushed: Result<Void, RequestFailure>?, Look, isSecondCheck: Bool)
+        case delayed(Step)
+        case entering(created: Result<Entered, RequestFailure>?, Listings)
+        case creatingParents([Result<Void, RequestFailure>?])
+        case readingCzxid(names: [String], Listings)
+        case recovering(flushed: Result<Void, RequestFailure>?, Listings, isSecondCheck: Bool)
         /// The contender is waiting in all queues. See ``queues``.
         case waiting
         /// The contender is at the head of all queues, but needs a quorum write because too little of the lease remains
         /// or because some of its znodes may have been deleted.
-        case proving
+        case verifying
         /// If `isLost` is true, the lease has ended but some of the znodes may still exist.
         case held(isLost: Bool)
         /// If `isReturning` is true, the contender enters the queues again afterwards.
@@ -136,13 +136,13 @@ struct MultiLockMachine: Sendable {
     let onlyIfAvailable: Bool
     /// The layout that the parent of the stripes must have, or `nil` if the locks are not stripes.
     let layout: StripeLayout?
-    let rules: MultiLockRules
+    let injectedBugs: InjectedMultiLockBugs
     let policy: QueuePolicy
     private(set) var phase = Phase.idle
     var uuid = ""
     /// Whether the contender enters without listing the queues. No listings are needed if the create response shows
     /// that the contender is first.
-    var isVacant = false
+    var expectsEmptyQueue = false
     var isConnected = false
     /// Incremented at every step, so that stale responses can be recognized.
     var step = 0
@@ -150,44 +150,44 @@ struct MultiLockMachine: Sendable {
     var attempts = 0
     /// The number of consecutive times that missing parents were created.
     var parentAttempts = 0
-    var departure: QueueMachine.Departure?
+    var exitReason: QueueMachine.ExitReason?
     /// The queue that caused the exit.
-    var culprit: Int?
-    var hasDeparted = false
+    var exitQueue: Int?
+    var hasReportedExit = false
     /// The znodes that still have to be deleted. The value is true while a delete request is in flight.
-    var strays: [Node: Bool] = [:]
+    var pendingDeletes: [Node: Bool] = [:]
     /// One machine for each queue. The array is empty until all of the contender's znodes are known.
     var queues: [QueueMachine] = []
     /// The name of the contender's znode in each queue.
-    var places: [Int: String] = [:]
+    var nodeNames: [Int: String] = [:]
     /// The highest step number that any previous queue machine reached.
     var lastQueueStep = 0
     /// The queues in which this contender is the head.
     var heads: Set<Int> = []
     /// The queues in which this contender became the head during the current event.
     var newHeads: Set<Int> = []
-    var isDisplaced = false
+    var hasLostPosition = false
     var czxid: Int64 = 0
     var leaseIsValid = true
-    var lastLook: (queue: Int, ahead: QueueView.Ahead)?
+    var lastKnownPosition: (queue: Int, ahead: QueueView.Ahead)?
     var revocation: RevocationRequest?
     var actions: [Action] = []
 
     init(
         count: Int, onlyIfAvailable: Bool, policy: QueuePolicy = .exclusive, layout: StripeLayout? = nil,
-        rules: MultiLockRules = .sound
+        injectedBugs: InjectedMultiLockBugs = .none
     ) {
         self.count = count
         self.onlyIfAvailable = onlyIfAvailable
         self.policy = policy
         self.layout = layout
-        self.rules = rules
+        self.injectedBugs = injectedBugs
     }
 
     var isEnded: Bool { if case .ended = phase { true } else { false } }
     var isHeld: Bool { if case .held(isLost: false) = phase { true } else { false } }
 
-    mutating func become(_ phase: Phase) { self.phase = phase }
+    mutating func transition(to phase: Phase) { self.phase = phase }
 
     /// Handles an event and returns the actions that the driver must perform, in order.
     ///
@@ -198,25 +198,25 @@ struct MultiLockMachine: Sendable {
         switch event {
         case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
         case .created(let result, let isFirst): created(result, isFirst)
-        case .listed(step, let queue, let result): looked { $0.listed[queue] = result }
-        case .looked(step, let result): looked { $0.layout = result }
-        case .parentMade(step, let queue, let result): parentMade(queue, result)
-        case .identified(step, let result): identified(result)
+        case .listed(step, let queue, let result): updateListings { $0.listed[queue] = result }
+        case .layoutRead(step, let result): updateListings { $0.layout = result }
+        case .parentCreated(step, let queue, let result): parentCreated(queue, result)
+        case .czxidRead(step, let result): czxidRead(result)
         case .flushed(step, let result): flushed(result)
-        case .proved(step, let result): proved(result)
+        case .verified(step, let result): verified(result)
         case .removedAll(let result): removedAll(result)
         case .removed(let node, let result): removed(node, result)
-        case .inQueue(let queue, let event): pass(event, to: queue)
-        case .nodeGone(let node): nodeGone(node)
+        case .inQueue(let queue, let event): forward(event, to: queue)
+        case .nodeMissing(let node): nodeMissing(node)
         case .leaseEnded(let reason): leaseEnded(reason)
         case .paused(let step): paused(step)
         case .connected: connected()
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
         case .giveUp(let reason): giveUp(reason)
-        case .patienceEnded: depart()
+        case .cleanupTimedOut: reportExit()
         case .release: release()
-        case .listed, .looked, .parentMade, .identified, .flushed, .proved: break
+        case .listed, .layoutRead, .parentCreated, .czxidRead, .flushed, .verified: break
         }
         defer { actions = [] }
         return actions
@@ -228,37 +228,37 @@ struct MultiLockMachine: Sendable {
         step += 1
         switch next {
         case .enter:
-            forgetPlaces()
-            become(.entering(created: nil, emptyListings))
+            resetQueues()
+            transition(to: .entering(created: nil, emptyListings))
             actions.append(.create(uuid: uuid))
             requestListings()
-        case .makeParents:
-            become(.makingParents(Array(repeating: nil, count: count)))
-            actions.append(.makeParents(step: step))
+        case .createParents:
+            transition(to: .creatingParents(Array(repeating: nil, count: count)))
+            actions.append(.createParents(step: step))
         case .recover(let isSecondCheck):
-            forgetPlaces()
-            become(.recovering(flushed: nil, emptyListings, isSecondCheck: isSecondCheck))
+            resetQueues()
+            transition(to: .recovering(flushed: nil, emptyListings, isSecondCheck: isSecondCheck))
             actions.append(.flush(step: step))
             requestListings()
-        case .prove:
-            become(.proving)
-            actions.append(.prove(nodes, step: step))
+        case .verify:
+            transition(to: .verifying)
+            actions.append(.verify(nodes, step: step))
         }
     }
 
-    private var emptyListings: Look {
-        Look(listed: Array(repeating: nil, count: count), layout: layout == nil ? .success(nil) : nil)
+    private var emptyListings: Listings {
+        Listings(listed: Array(repeating: nil, count: count), layout: layout == nil ? .success(nil) : nil)
     }
 
     private mutating func requestListings() {
-        if layout != nil { actions.append(.look(step: step)) }
-        if !isVacant { actions.append(.list(step: step)) }
+        if layout != nil { actions.append(.readLayout(step: step)) }
+        if !expectsEmptyQueue { actions.append(.list(step: step)) }
     }
 
     /// Schedules a retry of a step that failed with a transient error. The retry starts after a back-off that grows
     /// with each failure, or as soon as the session reconnects.
     mutating func retryLater(_ next: Step) {
-        become(.stalled(next))
+        transition(to: .awaitingRetry(next))
         attempts += 1
         pause(.backOff(attempt: attempts))
     }
@@ -271,47 +271,47 @@ struct MultiLockMachine: Sendable {
     private mutating func paused(_ step: Int) {
         if step == self.step {
             switch phase {
-            case .stalled(let next), .resting(let next): begin(next)
+            case .awaitingRetry(let next), .delayed(let next): begin(next)
             default: break
             }
         }
-        removeStrays()
+        retryPendingDeletes()
     }
 }
 
 /// Bugs that tests deliberately inject into ``MultiLockMachine``. They break the rules that prevent deadlock, and the
 /// simulation must detect the result. Production code always uses ``none``.
-struct MultiLockRules: Hashable, Sendable {
+struct InjectedMultiLockBugs: Hashable, Sendable {
     /// Bug: when the contender's znode is deleted from one queue, re-enters only that queue and keeps its positions in
     /// the others.
-    var reentersAlone = false
+    var reentersOnlyOneQueue = false
 
-    static let sound = MultiLockRules()
+    static let none = InjectedMultiLockBugs()
 }
 
 // MARK: - Requests and responses
 
 extension MultiLockMachine {
     /// A request that the machine sends to ZooKeeper. See ``QueueMachine/QueueRequest``.
-    enum Question: Hashable, Sendable {
+    enum MultiQueueRequest: Hashable, Sendable {
         /// A request from the machine of one queue.
-        case inQueue(Int, QueueMachine.Question)
+        case inQueue(Int, QueueMachine.QueueRequest)
         case create(uuid: String)
         case list(step: Int, queue: Int)
-        case makeParent(step: Int, queue: Int)
-        case identify(Node, step: Int)
+        case createParent(step: Int, queue: Int)
+        case readCzxid(Node, step: Int)
         case flush(step: Int)
-        case prove([Node], step: Int)
+        case verify([Node], step: Int)
         case removeAll([Node], recording: [Int])
         case remove(Node)
     }
 }
 
-extension MultiLockMachine.Question {
+extension MultiLockMachine.MultiQueueRequest {
     /// Returns the ZooKeeper request to send.
     ///
     /// - Parameter paths: The paths of the queues, in order.
-    func request(on paths: [NodePath], _ policy: QueuePolicy, _ contents: QueueMachine.Writing) -> Request {
+    func request(on paths: [NodePath], _ policy: QueuePolicy, _ contents: QueueMachine.NodeContents) -> Request {
         func path(_ node: MultiLockMachine.Node) -> NodePath { paths[node.queue].appending(unchecked: node.name) }
         switch self {
         case .inQueue(let queue, let queueRequest): return queueRequest.request(on: paths[queue], contents)
@@ -325,11 +325,11 @@ extension MultiLockMachine.Question {
             }
             return .commit(operations)
         case .list(_, let queue): return .children(paths[queue], watch: nil)
-        case .makeParent(_, let queue):
+        case .createParent(_, let queue):
             return .create(paths[queue], data: ParentData.empty, mode: .container, acl: contents.acl)
-        case .identify(let node, _): return .exists(path(node), watch: nil)
+        case .readCzxid(let node, _): return .exists(path(node), watch: nil)
         case .flush: return .commit([.check(paths[0], version: nil)])
-        case .prove(let nodes, _): return .commit(nodes.map { .check(path($0), version: nil) })
+        case .verify(let nodes, _): return .commit(nodes.map { .check(path($0), version: nil) })
         case .removeAll(let nodes, let recording):
             var operations: [Transaction.Operation] = []
             for node in nodes {
@@ -366,15 +366,15 @@ extension MultiLockMachine.Question {
                 return .success(QueueListing(names))
             }
             return .listed(step: step, queue: queue, listing)
-        case .makeParent(let step, let queue): return .parentMade(step: step, queue: queue, done)
-        case .identify(_, let step):
+        case .createParent(let step, let queue): return .parentCreated(step: step, queue: queue, done)
+        case .readCzxid(_, let step):
             let node = result.flatMap { reply -> Result<(czxid: Int64, isOurs: Bool), RequestFailure> in
                 guard case .stat(let stat) = reply else { return .failure(.unexpectedReply) }
                 return .success((stat.czxid, stat.ephemeralOwner == session()))
             }
-            return .identified(step: step, node)
+            return .czxidRead(step: step, node)
         case .flush(let step): return .flushed(step: step, done)
-        case .prove(_, let step): return .proved(step: step, done)
+        case .verify(_, let step): return .verified(step: step, done)
         case .removeAll: return .removedAll(done)
         case .remove(let node): return .removed(node, done)
         }

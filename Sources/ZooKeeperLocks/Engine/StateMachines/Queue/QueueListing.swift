@@ -51,8 +51,8 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
     }
 
     /// Returns the contenders ahead of `own`, or `nil` if `own` is not in the listing.
-    func ahead(of own: ContenderName, _ injectedBugs: QueueRules = .sound) -> Ahead? {
-        guard !injectedBugs.ordersByText else { return aheadByText(of: own) }
+    func ahead(of own: ContenderName, _ injectedBugs: InjectedBugs = .none) -> Ahead? {
+        guard !injectedBugs.sortsSequenceNumbersAsText else { return aheadByText(of: own) }
         let index = index { Self.sortKey($0) < Self.sortKey(own) }
         guard index < contenders.count, contenders[index].string == own.string else { return nil }
         let opposite = UInt32(bitPattern: own.sequence.rawValue) ^ (1 << 31)

@@ -10,17 +10,17 @@ extension QueueMachine {
         case .ended: return actions.append(.end)
         default: return
         }
-        guard departure == nil else { return finish() }
+        guard exitReason == nil else { return finish() }
         self.uuid = uuid
         mayHaveTwoNodes = false
         self.isConnected = isConnected
         // A semaphore must read its parent anyway, so it does not use the fast path.
-        self.isVacant = expectsEmptyQueue && !policy.isCounted
+        self.expectsEmptyQueue = expectsEmptyQueue && !policy.isSemaphore
         begin(.enter)
     }
 
-    mutating func placed(
-        _ own: Own, _ uuid: String, _ isConnected: Bool, _ listed: Result<QueueListing, RequestFailure>
+    mutating func nodeAssigned(
+        _ own: OwnNode, _ uuid: String, _ isConnected: Bool, _ listed: Result<QueueListing, RequestFailure>
     ) {
         guard case .idle = phase else { return }
         self.uuid = uuid
@@ -30,27 +30,27 @@ extension QueueMachine {
         handleListing(own, listed)
     }
 
-    mutating func displace() {
-        become(.ended)
-        actions.append(.displaced)
+    mutating func reportPositionLost() {
+        transition(to: .ended)
+        actions.append(.positionLost)
     }
 
-    mutating func created(_ result: Result<Own, RequestFailure>, _ isFirst: Bool) {
+    mutating func created(_ result: Result<OwnNode, RequestFailure>, _ isFirst: Bool) {
         guard case .entering(_, let listed) = phase else { return }
-        if isVacant, departure != nil, case .success(let own) = result {
-            lookOnceMore()
+        if expectsEmptyQueue, exitReason != nil, case .success(let own) = result {
+            refreshPosition()
             return leave(own)
         }
-        become(.entering(created: result, listed: isVacant ? listing(after: result, isFirst) : listed))
+        transition(to: .entering(created: result, listed: expectsEmptyQueue ? listing(after: result, isFirst) : listed))
         handleCreateResult()
     }
 
     /// Returns the listing that the create response implies. If it implies none, this requests a real listing and
     /// returns `nil`.
     private mutating func listing(
-        after created: Result<Own, RequestFailure>, _ isFirst: Bool
+        after created: Result<OwnNode, RequestFailure>, _ isFirst: Bool
     ) -> Result<QueueListing, RequestFailure>? {
-        isVacant = false
+        expectsEmptyQueue = false
         switch created {
         case .success(let own) where isFirst: return .success([own.name])
         case .failure(let failure): return .failure(failure)
@@ -63,12 +63,12 @@ extension QueueMachine {
     mutating func listed(_ result: Result<QueueListing, RequestFailure>) {
         switch phase {
         case .entering(let created, _):
-            become(.entering(created: created, listed: result))
+            transition(to: .entering(created: created, listed: result))
             handleCreateResult()
         case .listing(let own):
             handleListing(own, result)
         case .recovering(let flushed, _, let isSecondCheck):
-            become(.recovering(flushed: flushed, listed: result, isSecondCheck: isSecondCheck))
+            transition(to: .recovering(flushed: flushed, listed: result, isSecondCheck: isSecondCheck))
             handleRecoveryResult()
         default:
             break
@@ -81,24 +81,25 @@ extension QueueMachine {
         switch created {
         case .success(let own):
             parentAttempts = 0
-            guard departure == nil else {
+            guard exitReason == nil else {
                 if case .success(let queue) = listed {
                     let ownName = ContenderName(own.name)
-                    lastLook = QueueView(queue, own: ownName, uuid: nil, policy: policy, injectedBugs: rules)?.summary
+                    lastKnownPosition =
+                        QueueView(queue, own: ownName, uuid: nil, policy: policy, injectedBugs: injectedBugs)?.summary
                 }
                 return leave(own)
             }
             handleListing(own, listed)
-        case .failure(let failure) where failure.outcomeIsUnknown && rules.usesNewUUIDOnRetry:
+        case .failure(let failure) where failure.outcomeIsUnknown && injectedBugs.changesUUIDOnRetry:
             uuid = uuid.dropLast() + (uuid.last == "0" ? "1" : "0")
             begin(.enter)
         case .failure(let failure) where failure.outcomeIsUnknown:
             mayHaveTwoNodes = true
             begin(.recover(isSecondCheck: false))
-        case .failure where departure != nil:
+        case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
-            parentAttempts < Self.maximumParentAttempts ? begin(.makeParents) : fail(failure, "create")
+            parentAttempts < Self.maximumParentAttempts ? begin(.createParents) : fail(failure, "create")
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
         case .failure(let failure):
@@ -106,20 +107,20 @@ extension QueueMachine {
         }
     }
 
-    mutating func parentsMade(_ result: Result<Void, RequestFailure>) {
-        guard case .makingParents = phase else { return }
+    mutating func parentsCreated(_ result: Result<Void, RequestFailure>) {
+        guard case .creatingParents = phase else { return }
         switch result {
         case .success:
             parentAttempts += 1
             begin(.enter)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown: retryLater(.makeParents)
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown: retryLater(.createParents)
         case .failure(let failure): fail(failure, "create")
         }
     }
 
     /// Handles the result of a listing that was requested after the contender's znode was created.
-    private mutating func handleListing(_ own: Own, _ listed: Result<QueueListing, RequestFailure>) {
-        if case .asked = watches[Self.allChildren] {
+    private mutating func handleListing(_ own: OwnNode, _ listed: Result<QueueListing, RequestFailure>) {
+        if case .requested = watches[Self.allChildren] {
             if case .success = listed { watches[Self.allChildren] = .set } else { watches[Self.allChildren] = nil }
         }
         switch listed {
@@ -132,70 +133,73 @@ extension QueueMachine {
         case .failure(let failure) where failure.isTransient:
             retryLater(.list(own))
         case .failure(let failure):
-            departure = .failed(failure, operation: "children")
+            exitReason = .failed(failure, operation: "children")
             leave(own)
         }
     }
 
-    private mutating func decide(_ own: Own, _ queue: QueueListing) {
+    private mutating func decide(_ own: OwnNode, _ queue: QueueListing) {
         let ownName = ContenderName(own.name)
         guard ownName?.sequence != .last else {
             // ZooKeeper 3.8 gives this sequence number to every later znode as well, so the order of arrival is
             // unknown.
             let detail =
                 "the lock's path has used all 2^31 - 1 sequence numbers; delete it when the queue is empty to reset them"
-            departure = .failed(RequestFailure(.sequenceExhausted, detail: detail), operation: "create")
+            exitReason = .failed(RequestFailure(.sequenceExhausted, detail: detail), operation: "create")
             return leave(own)
         }
         if let permits = policy.permits {
             guard let found = parentPermits else {
-                guard let failure = parentRefusal else { return retryLater(.list(own)) }
-                departure = .failed(failure, operation: "get")
+                guard let failure = parentReadFailure else { return retryLater(.list(own)) }
+                exitReason = .failed(failure, operation: "get")
                 return leave(own)
             }
             guard found == permits else {
-                departure = .disagrees(found: found)
+                exitReason = .permitCountMismatch(found: found)
                 return leave(own)
             }
         }
-        let duplicateUUID = mayHaveTwoNodes || rules.adoptsNodesOfOldSessions ? uuid : nil
-        guard let view = QueueView(queue, own: ownName, uuid: duplicateUUID, policy: policy, injectedBugs: rules) else {
+        let duplicateUUID = mayHaveTwoNodes || injectedBugs.adoptsNodesOfOldSessions ? uuid : nil
+        guard let view = QueueView(queue, own: ownName, uuid: duplicateUUID, policy: policy, injectedBugs: injectedBugs)
+        else {
             // Another client deleted our znode, and the contenders behind it have moved up.
             return begin(.enter)
         }
-        lastLook = view.summary
-        let isFirst = view.ahead == 0 || rules.takesHoldersForFirst && view.opening == .now
-        if isFirst, !policy.isCounted { firstNode = ownName }
-        if isPlaced, view.earlierSibling != nil || !view.laterSiblings.isEmpty { return displace() }
-        if let earlier = view.earlierSibling {
+        lastKnownPosition = view.summary
+        let isFirst = view.ahead == 0 || injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now
+        if isFirst, !policy.isSemaphore { firstNode = ownName }
+        if isPartOfMultiLock, view.earlierDuplicate != nil || !view.laterDuplicates.isEmpty {
+            return reportPositionLost()
+        }
+        if let earlier = view.earlierDuplicate {
             // The first create request succeeded after all, and its znode is further ahead in the queue.
             remove(own.name)
             return begin(.adopt(name: earlier.string, queue: queue))
         }
-        for duplicate in view.laterSiblings { remove(duplicate.string) }
-        actions.append(.tellPosition(own, view))
-        if case .now = view.opening {
-            if policy.isCounted, view.hasFollowers, !rules.forgetsPoke { poke = .due }
+        for duplicate in view.laterDuplicates { remove(duplicate.string) }
+        actions.append(.notifyPosition(own, view))
+        if case .now = view.grantCondition {
+            if policy.isSemaphore, view.hasFollowers, !injectedBugs.skipsTouch { touch = .due }
             grant(own)
-            return pokeIfDue()
+            return touchIfDue()
         }
         guard !onlyIfAvailable else {
-            departure = .unavailable
+            exitReason = .unavailable
             return leave(own)
         }
-        if let reason = view.deadEnd {
+        if let reason = view.unsatisfiableReason {
             // Retry a few times, because the blocking contender may have a short timeout or may not wait at all.
-            deadEnds += 1
-            guard deadEnds > Self.maximumDeadEnds else { return retryLater(.list(own)) }
-            departure = .neverGranted(reason)
+            unsatisfiableListings += 1
+            guard unsatisfiableListings > Self.maximumUnsatisfiableListings else { return retryLater(.list(own)) }
+            exitReason = .unsatisfiable(reason)
             return leave(own)
         }
-        deadEnds = 0
+        unsatisfiableListings = 0
         wait(own, view)
     }
 
     private mutating func fail(_ failure: RequestFailure, _ operation: String) {
-        departure = .failed(failure, operation: operation)
+        exitReason = .failed(failure, operation: operation)
         finish()
     }
 }
@@ -205,7 +209,7 @@ extension RequestFailure {
     /// because a response can report the end before the session notifies its observers.
     var isTransient: Bool {
         switch code {
-        case let code where code.isPassing: true
+        case let code where code.isTransient: true
         case .sessionExpired, .authenticationFailed, .notZooKeeper, .closed: true
         default: false
         }
@@ -222,7 +226,7 @@ extension RequestFailure {
 extension QueueMachine {
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
         guard case .recovering(_, let listed, let isSecondCheck) = phase else { return }
-        become(.recovering(flushed: result, listed: listed, isSecondCheck: isSecondCheck))
+        transition(to: .recovering(flushed: result, listed: listed, isSecondCheck: isSecondCheck))
         handleRecoveryResult()
     }
 
@@ -237,8 +241,8 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [], isSecondCheck)
         case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: isSecondCheck))
         case .failure(let failure):
-            actions.append(.leaveBehind(ContenderName.prefix(uuid: uuid), failure))
-            departure = departure ?? .failed(failure, operation: "children")
+            actions.append(.reportOrphan(ContenderName.prefix(uuid: uuid), failure))
+            exitReason = exitReason ?? .failed(failure, operation: "children")
             finish()
         }
     }
@@ -249,13 +253,13 @@ extension QueueMachine {
 
     private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing, _ isSecondCheck: Bool) {
         attempts = 0
-        guard departure == nil else {
+        guard exitReason == nil else {
             for node in found { remove(node.string) }
             if found.isEmpty && !isSecondCheck {
-                become(.resting(.recover(isSecondCheck: true)))
-                return pause(.untilStragglersAreGone)
+                transition(to: .delayed(.recover(isSecondCheck: true)))
+                return pause(.untilStaleRequestsExpire)
             }
-            become(.leaving)
+            transition(to: .leaving)
             return finishIfClean()
         }
         if let first = found.first {
@@ -268,26 +272,26 @@ extension QueueMachine {
     mutating func nodeRead(_ result: Result<(czxid: Int64, isOurs: Bool), RequestFailure>) {
         guard case .adopting(let name, let queue) = phase else { return }
         switch result {
-        case .success((_, isOurs: false)) where !rules.adoptsNodesOfOldSessions:
+        case .success((_, isOurs: false)) where !injectedBugs.adoptsNodesOfOldSessions:
             // A znode from an earlier session is about to be deleted and must not be adopted. This should never happen,
             // because each session uses a new UUID.
-            departure =
-                departure
+            exitReason =
+                exitReason
                 ?? .failed(
                     RequestFailure(.internalInconsistency, detail: "znode \(name) belongs to another session"),
                     operation: "exists")
             finish()
         case .success((let czxid, _)):
-            let own = Own(name: name, czxid: czxid)
-            departure == nil ? decide(own, queue) : leave(own)
+            let own = OwnNode(name: name, czxid: czxid)
+            exitReason == nil ? decide(own, queue) : leave(own)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             retryLater(.adopt(name: name, queue: queue))
         case .failure(let failure) where failure.code == .noNode:
-            departure == nil ? begin(.enter) : finish()
+            exitReason == nil ? begin(.enter) : finish()
         case .failure(let failure):
-            departure = departure ?? .failed(failure, operation: "get")
+            exitReason = exitReason ?? .failed(failure, operation: "get")
             remove(name)
-            become(.leaving)
+            transition(to: .leaving)
             finishIfClean()
         }
     }

@@ -6,16 +6,16 @@ extension QueueMachine {
     ///
     /// The drivers of all recipes and the simulation share this mapping, so the simulation exercises the same requests
     /// that are sent in production.
-    enum Question: Hashable, Sendable {
+    enum QueueRequest: Hashable, Sendable {
         case create(prefix: String)
         case list(step: Int)
         case listAndWatch(step: Int)
-        case makeParents(step: Int)
+        case createParents(step: Int)
         case watch(String)
-        case look(step: Int)
-        case poke(String)
+        case readParent(step: Int)
+        case touch(String)
         case replace(String, with: String)
-        case prove(String, step: Int)
+        case verify(String, step: Int)
         case flush(step: Int)
         case readNode(String, step: Int)
         case delete(String, recording: Bool)
@@ -26,26 +26,27 @@ extension QueueMachine {
             case .create(let prefix): self = .create(prefix: prefix)
             case .list(let step): self = .list(step: step)
             case .listAndWatch(let step): self = .listAndWatch(step: step)
-            case .makeParents(let step): self = .makeParents(step: step)
+            case .createParents(let step): self = .createParents(step: step)
             case .watch(let name): self = .watch(name)
-            case .look(let step): self = .look(step: step)
-            case .poke(let name): self = .poke(name)
+            case .readParent(let step): self = .readParent(step: step)
+            case .touch(let name): self = .touch(name)
             case .replace(let name, let reader): self = .replace(name, with: reader)
-            case .prove(let own, let step): self = .prove(own.name, step: step)
+            case .verify(let own, let step): self = .verify(own.name, step: step)
             case .flush(let step): self = .flush(step: step)
             case .readNode(let name, let step): self = .readNode(name, step: step)
             case .delete(let name, let recording): self = .delete(name, recording: recording)
-            case .pause, .tellPosition, .grant, .lose, .tellRevocation, .yield, .tellDowngrade, .depart, .awaitSession,
-                .leaveBehind, .cannotPoke, .displaced, .end:
+            case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
+                .awaitSession,
+                .reportOrphan, .reportTouchFailure, .positionLost, .end:
                 return nil
             }
         }
     }
 
     /// The part of a server's `Reply` that the machine needs.
-    enum Answer: Hashable, Sendable {
+    enum QueueResponse: Hashable, Sendable {
         case done
-        case created(Own)
+        case created(OwnNode)
         case names([String])
         case data(ParentData)
         case node(czxid: Int64, isOurs: Bool)
@@ -53,7 +54,7 @@ extension QueueMachine {
         /// - Parameter session: The ID of the session that sent the request.
         init(_ reply: Reply, in session: @autoclosure () -> Int64) {
             switch reply {
-            case .created(let path, let stat): self = .created(Own(name: String(path.name), czxid: stat.czxid))
+            case .created(let path, let stat): self = .created(OwnNode(name: String(path.name), czxid: stat.czxid))
             case .children(let names, _): self = .names(names)
             case .stat(let stat): self = .node(czxid: stat.czxid, isOurs: stat.ephemeralOwner == session())
             case .data(let data, _): self = .data(ParentData(data))
@@ -63,7 +64,7 @@ extension QueueMachine {
     }
 
     /// The data and ACL that a contender gives its znodes.
-    struct Writing {
+    struct NodeContents {
         var record: [UInt8] = []
         var parentData: [UInt8] = []
         var acl: [ACL]
@@ -73,26 +74,26 @@ extension QueueMachine {
     }
 }
 
-extension QueueMachine.Question {
+extension QueueMachine.QueueRequest {
     /// Returns the ZooKeeper request to send.
     ///
     /// - Parameter watch: The watch that the request sets, for ``watch(_:)`` and ``listAndWatch(step:)``.
-    func request(on path: NodePath, _ contents: QueueMachine.Writing, watch: WatchID? = nil) -> Request {
+    func request(on path: NodePath, _ contents: QueueMachine.NodeContents, watch: WatchID? = nil) -> Request {
         func node(_ name: String) -> NodePath { path.appending(unchecked: name) }
         return switch self {
         case .create(let prefix):
             .create(node(prefix), data: contents.record, mode: .ephemeralSequential, acl: contents.acl)
         case .list, .listAndWatch: .children(path, watch: watch)
-        case .makeParents: .create(path, data: contents.parentData, mode: .container, acl: contents.acl)
+        case .createParents: .create(path, data: contents.parentData, mode: .container, acl: contents.acl)
         case .watch(let name): .get(node(name), watch: watch)
-        case .look: .get(path, watch: nil)
-        case .poke(let name): .set(node(name), data: contents.record, version: 0)
+        case .readParent: .get(path, watch: nil)
+        case .touch(let name): .set(node(name), data: contents.record, version: 0)
         case .replace(let name, let reader):
             .commit([
                 .create(node(reader), data: contents.record, mode: .ephemeral, acl: contents.acl),
                 .delete(node(name), version: contents.version),
             ])
-        case .prove(let name, _): .commit([.check(node(name), version: nil)])
+        case .verify(let name, _): .commit([.check(node(name), version: nil)])
         case .flush: .commit([.check(path, version: nil)])
         case .readNode(let name, _): .exists(node(name), watch: nil)
         case .delete(let name, recording: false): .delete(node(name), version: nil)
@@ -104,16 +105,18 @@ extension QueueMachine.Question {
     /// Returns the event that delivers the response to the machine.
     ///
     /// - Parameter isFirst: Whether the newly created znode is known to be first in the queue.
-    func event(_ response: Result<QueueMachine.Answer, RequestFailure>, isFirst: Bool = false) -> QueueMachine.Event {
+    func event(_ response: Result<QueueMachine.QueueResponse, RequestFailure>, isFirst: Bool = false)
+        -> QueueMachine.Event
+    {
         switch self {
         case .create: .created(response.flatMap(\.own), isFirst: isFirst)
         case .list(let step), .listAndWatch(let step): .listed(step: step, response.flatMap(\.listing))
-        case .makeParents(let step): .parentsMade(step: step, response.map { _ in })
+        case .createParents(let step): .parentsCreated(step: step, response.map { _ in })
         case .watch(let name): .watched(name, response.map { _ in })
-        case .look(let step): .looked(step: step, response.flatMap(\.parentData))
-        case .poke(let name): .poked(name, response.map { _ in })
+        case .readParent(let step): .parentRead(step: step, response.flatMap(\.parentData))
+        case .touch(let name): .touched(name, response.map { _ in })
         case .replace(_, let reader): .replaced(reader, response.map { _ in })
-        case .prove(_, let step): .proved(step: step, response.map { _ in })
+        case .verify(_, let step): .verified(step: step, response.map { _ in })
         case .flush(let step): .flushed(step: step, response.map { _ in })
         case .readNode(_, let step): .nodeRead(step: step, response.flatMap(\.node))
         case .delete(let name, _): .deleted(name: name, response.map { _ in })
@@ -130,8 +133,8 @@ extension QueueMachine.Question {
     }
 }
 
-extension QueueMachine.Answer {
-    fileprivate var own: Result<QueueMachine.Own, RequestFailure> {
+extension QueueMachine.QueueResponse {
+    fileprivate var own: Result<QueueMachine.OwnNode, RequestFailure> {
         if case .created(let own) = self { .success(own) } else { .failure(.unexpectedReply) }
     }
 

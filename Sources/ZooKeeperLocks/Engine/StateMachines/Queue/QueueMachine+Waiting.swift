@@ -18,52 +18,55 @@ import ZooKeeper
 /// contender lists the queue again.
 extension QueueMachine {
     struct Wait: Hashable, Sendable {
-        var own: Own
+        var own: OwnNode
         var predecessor: ContenderName
         /// The contender ahead of the predecessor, for as long as it may still exist.
-        var forerunner: ContenderName?
+        var secondPredecessor: ContenderName?
         /// Whether the predecessor is known to be the head of the queue.
         var predecessorIsHead: Bool
         var predecessorIsGone = false
         /// Whether the parent is being read because the second predecessor was deleted.
-        var isLooking = false
+        var isReadingParent = false
     }
 
-    mutating func wait(_ own: Own, _ view: QueueView) {
+    mutating func wait(_ own: OwnNode, _ view: QueueView) {
         hasWaited = true
-        guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.opening else {
+        guard let predecessor = view.predecessor, case .afterPredecessor(let isHead) = view.grantCondition else {
             // A listing requested before the child watch was set may be missing the latest change.
-            return watches[Self.allChildren] == .set ? become(.front(own)) : begin(.listAndWatch(own))
+            return watches[Self.allChildren] == .set ? transition(to: .firstWaiter(own)) : begin(.listAndWatch(own))
         }
-        wait(Wait(own: own, predecessor: predecessor, forerunner: view.forerunner, predecessorIsHead: isHead))
+        wait(
+            Wait(
+                own: own, predecessor: predecessor, secondPredecessor: view.secondPredecessor, predecessorIsHead: isHead
+            ))
     }
 
     private mutating func wait(_ wait: Wait) {
-        let list = watches[wait.predecessor.string] == .refused ? Self.allChildren : nil
-        let needed = [wait.own.name, wait.predecessor.string, wait.forerunner?.string, list]
+        let list = watches[wait.predecessor.string] == .rejected ? Self.allChildren : nil
+        let needed = [wait.own.name, wait.predecessor.string, wait.secondPredecessor?.string, list]
         watches.keep { needed.contains($0) }
-        become(.waiting(wait))
-        watchWhatMatters()
+        transition(to: .waiting(wait))
+        requestMissingWatches()
         // Read the parent now to learn whether this contender may record itself as the last head when it releases.
-        if wait.predecessorIsHead, policy.excludesAll, parentIsOurs == nil, isConnected {
-            actions.append(.look(step: step))
+        if wait.predecessorIsHead, policy.isExclusive, parentIsOurs == nil, isConnected {
+            actions.append(.readParent(step: step))
         }
         watchChildrenIfNeeded(wait)
     }
 
     /// Requests any watches that are missing. While disconnected, this does nothing, and the watches are requested
     /// after reconnecting.
-    mutating func watchWhatMatters() {
+    mutating func requestMissingWatches() {
         guard isConnected else { return }
         switch phase {
         case .waiting(let wait):
             if !wait.predecessorIsGone { watch(wait.predecessor.string) }
             // A semaphore lists the queue after every change, and that listing also shows whether our znode exists.
-            if !policy.isCounted { watch(wait.own.name) }
-            if let second = wait.forerunner { watch(second.string) }
+            if !policy.isSemaphore { watch(wait.own.name) }
+            if let second = wait.secondPredecessor { watch(second.string) }
         case .held(let own, isLost: false):
             // Wait until the touch has completed, so that our own write does not trigger the watch.
-            if poke == nil { watch(own.name) }
+            if touch == nil { watch(own.name) }
         default:
             break
         }
@@ -71,29 +74,31 @@ extension QueueMachine {
 
     private mutating func watch(_ name: String) {
         guard watches[name] == nil else { return }
-        watches[name] = .asked
+        watches[name] = .requested
         actions.append(.watch(name))
     }
 
     /// Resumes waiting after a reconnect.
     mutating func resume(_ wait: Wait) {
         var wait = wait
-        wait.isLooking = false
+        wait.isReadingParent = false
         // List the queue again unless the watches can show which contenders are still ahead.
-        guard wait.predecessorIsHead || (wait.forerunner != nil && !wait.predecessorIsGone) else {
+        guard wait.predecessorIsHead || (wait.secondPredecessor != nil && !wait.predecessorIsGone) else {
             return begin(.list(wait.own))
         }
-        become(.waiting(wait))
-        watchWhatMatters()
+        transition(to: .waiting(wait))
+        requestMissingWatches()
         advance(wait)
     }
 
     // MARK: Watches
 
     mutating func watched(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard watches[name] == .asked else { return }
+        guard watches[name] == .requested else { return }
         var result = result
-        if rules.trustsSilence, case .failure(let failure) = result, failure.code == .notAuthorized {
+        if injectedBugs.treatsUnreadableNodeAsWatched, case .failure(let failure) = result,
+            failure.code == .notAuthorized
+        {
             result = .success(())
         }
         switch result {
@@ -102,7 +107,7 @@ extension QueueMachine {
             guard case .waiting(let wait) = phase else { return }
             // For a semaphore, list again: the last listing may predate the watch, and no event reports the changes in
             // between.
-            policy.isCounted ? begin(.list(wait.own)) : advance(wait)
+            policy.isSemaphore ? begin(.list(wait.own)) : advance(wait)
         case .failure(let failure) where failure.code == .noNode:
             watches[name] = nil
             handleDeletion(name)
@@ -111,10 +116,10 @@ extension QueueMachine {
             attempts += 1
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
         case .failure(let failure):
-            watches[name] = .refused
+            watches[name] = .rejected
             guard case .waiting(let wait) = phase else { return }
             guard name == wait.predecessor.string, failure.code != .notAuthorized else { return advance(wait) }
-            departure = .failed(failure, operation: "get")
+            exitReason = .failed(failure, operation: "get")
             leave(wait.own)
         }
     }
@@ -128,11 +133,11 @@ extension QueueMachine {
         switch kind {
         case .deleted: handleDeletion(name)
         case .dataChanged, .created, .childrenChanged, .other:
-            if rules.grantsOnAnyEvent, case .waiting(let wait) = phase, name == wait.predecessor.string {
+            if injectedBugs.grantsOnAnyEvent, case .waiting(let wait) = phase, name == wait.predecessor.string {
                 return handleDeletion(name)
             }
-            if policy.isCounted, case .waiting(let wait) = phase { return begin(.list(wait.own)) }
-            watchWhatMatters()
+            if policy.isSemaphore, case .waiting(let wait) = phase { return begin(.list(wait.own)) }
+            requestMissingWatches()
         }
     }
 
@@ -140,36 +145,36 @@ extension QueueMachine {
         switch phase {
         case .waiting(var wait):
             if name == wait.own.name {
-                if !rules.ignoresOwnNode { begin(.enter) }
+                if !injectedBugs.ignoresOwnNode { begin(.enter) }
             } else if name == wait.predecessor.string {
                 wait.predecessorIsGone = true
                 advance(wait)
-            } else if name == wait.forerunner?.string {
-                wait.isLooking = true
-                become(.waiting(wait))
-                actions.append(.look(step: step))
+            } else if name == wait.secondPredecessor?.string {
+                wait.isReadingParent = true
+                transition(to: .waiting(wait))
+                actions.append(.readParent(step: step))
             }
-        case .proving(let own), .stalled(.prove(let own)), .resting(.prove(let own)):
+        case .verifying(let own), .awaitingRetry(.verify(let own)), .delayed(.verify(let own)):
             if name == own.name { begin(.enter) }
         case .held(let own, let isLost):
             // Ignore the deletion during a downgrade, which replaces our znode with a reader's. The response to the
             // downgrade reports the outcome.
-            guard name == own.name, !rules.ignoresOwnNode, replacement == nil else { return }
+            guard name == own.name, !injectedBugs.ignoresOwnNode, replacement == nil else { return }
             if !isLost { actions.append(.lose(.nodeDeleted)) }
             // If other znodes still have to be deleted, set an exit reason. Without one, the contender would enter the
             // queue again if the session expired first.
-            if !strays.isEmpty { departure = departure ?? .released }
+            if !pendingDeletes.isEmpty { exitReason = exitReason ?? .released }
             finish()
         default:
             break
         }
     }
 
-    mutating func nodeGone(_ name: String) {
+    mutating func nodeMissing(_ name: String) {
         switch phase {
         case .waiting(let wait) where wait.own.name == name: handleDeletion(name)
-        case .front(let own) where own.name == name: begin(.list(own))
-        case .proving(let own) where own.name == name: handleDeletion(name)
+        case .firstWaiter(let own) where own.name == name: begin(.list(own))
+        case .verifying(let own) where own.name == name: handleDeletion(name)
         case .held(let own, _) where replacement != nil: nodeMissingDuringDowngrade(name, own)
         case .held(let own, _) where own.name == name: handleDeletion(name)
         default: break
@@ -178,12 +183,12 @@ extension QueueMachine {
 
     /// Records a permanent failure to read the parent. The response may belong to an earlier step, because establishing
     /// the failure can take several requests, during which the queue has already been listed.
-    mutating func keepRefusal(_ result: Result<ParentData, RequestFailure>) {
+    mutating func recordParentReadFailure(_ result: Result<ParentData, RequestFailure>) {
         guard case .failure(let failure) = result, !failure.isTransient, failure.code != .noNode else { return }
-        parentRefusal = failure
+        parentReadFailure = failure
     }
 
-    mutating func looked(_ result: Result<ParentData, RequestFailure>) {
+    mutating func parentRead(_ result: Result<ParentData, RequestFailure>) {
         var lastHead: ContenderName?
         if case .success(let data) = result {
             parentPermits = .some(data.permits)
@@ -191,12 +196,12 @@ extension QueueMachine {
             parentIsOurs = data != .foreign && data.permits == nil
             if case .ours(let head, _) = data { lastHead = head }
         } else {
-            keepRefusal(result)
+            recordParentReadFailure(result)
         }
-        guard case .waiting(var wait) = phase, wait.isLooking, let second = wait.forerunner else { return }
+        guard case .waiting(var wait) = phase, wait.isReadingParent, let second = wait.secondPredecessor else { return }
         guard let lastHead, !lastHead.precedes(second) else { return begin(.list(wait.own)) }
-        wait.isLooking = false
-        wait.forerunner = nil
+        wait.isReadingParent = false
+        wait.secondPredecessor = nil
         wait.predecessorIsHead = true
         if !lastHead.precedes(wait.predecessor) { wait.predecessorIsGone = true }
         advance(wait)
@@ -216,23 +221,23 @@ extension QueueMachine {
         if case .waiting(let wait) = phase, !wait.predecessorIsGone { wait.predecessor.string } else { nil }
     }
 
-    struct ProvenNode: Hashable, Sendable {
-        var own: Own
+    struct HeartbeatNode: Hashable, Sendable {
+        var own: OwnNode
         var isHeld: Bool
     }
 
     /// The znode whose existence the session's heartbeats should check, and whether it holds the lock. This is set for
     /// holders and for contenders that may be granted the lock soon.
-    var provenNode: ProvenNode? {
+    var heartbeatNode: HeartbeatNode? {
         switch phase {
-        case .held(let own, isLost: false): ProvenNode(own: holdingNode(own), isHeld: true)
-        case .proving(let own): ProvenNode(own: own, isHeld: false)
+        case .held(let own, isLost: false): HeartbeatNode(own: holdingNode(own), isHeld: true)
+        case .verifying(let own): HeartbeatNode(own: own, isHeld: false)
         // Readers are excluded because many of them can be next at the same time. Six writes per session timeout for
         // each of them would be too expensive.
         case .waiting(let wait)
-        where wait.predecessorIsHead && policy.excludesAll && watches[wait.own.name] == .set:
-            ProvenNode(own: wait.own, isHeld: false)
-        case .front(let own): ProvenNode(own: own, isHeld: false)
+        where wait.predecessorIsHead && policy.isExclusive && watches[wait.own.name] == .set:
+            HeartbeatNode(own: wait.own, isHeld: false)
+        case .firstWaiter(let own): HeartbeatNode(own: own, isHeld: false)
         default: nil
         }
     }
@@ -252,8 +257,8 @@ extension QueueMachine {
 extension QueueMachine {
     /// Returns whether the contender can watch neither its predecessor nor its second predecessor.
     private func hasNoUsableWatch(_ wait: Wait) -> Bool {
-        guard watches[wait.predecessor.string] == .refused else { return false }
-        return wait.forerunner.map { watches[$0.string] == .refused } ?? true
+        guard watches[wait.predecessor.string] == .rejected else { return false }
+        return wait.secondPredecessor.map { watches[$0.string] == .rejected } ?? true
     }
 
     private mutating func watchChildrenIfNeeded(_ wait: Wait) {
@@ -264,7 +269,7 @@ extension QueueMachine {
     /// Handles a child watch event, which means that a contender has joined or left the queue.
     private mutating func handleChildrenChanged() {
         switch phase {
-        case .front(let own): begin(.list(own))
+        case .firstWaiter(let own): begin(.list(own))
         case .waiting(let wait): watchChildrenIfNeeded(wait)
         default: break
         }
@@ -277,46 +282,46 @@ extension QueueMachine {
 extension QueueMachine {
     /// Grants the lock if the predecessor has left and was the only contender ahead.
     private mutating func advance(_ wait: Wait) {
-        become(.waiting(wait))
+        transition(to: .waiting(wait))
         guard wait.predecessorIsGone, isConnected else { return watchChildrenIfNeeded(wait) }
-        guard wait.predecessorIsHead || rules.grantsOnAnyDeletion else {
+        guard wait.predecessorIsHead || injectedBugs.grantsOnAnyDeletion else {
             // Either the predecessor stopped waiting, or the watch event for the second predecessor has not arrived
             // yet.
-            return wait.isLooking ? () : begin(.list(wait.own))
+            return wait.isReadingParent ? () : begin(.list(wait.own))
         }
-        if rules.ignoresOwnNode { return grant(wait.own) }
+        if injectedBugs.ignoresOwnNode { return grant(wait.own) }
         switch watches[wait.own.name] {
         case .set: grant(wait.own)
-        case .asked: break
-        case .refused, nil: begin(.list(wait.own))
+        case .requested: break
+        case .rejected, nil: begin(.list(wait.own))
         }
     }
 
     /// Grants the lock, or first verifies the session if too little of its lease remains. Call this only when the lock
     /// is free for this contender.
-    mutating func grant(_ own: Own) {
-        guard leaseIsValid else { return begin(.prove(own)) }
-        become(.held(own, isLost: false))
+    mutating func grant(_ own: OwnNode) {
+        guard leaseIsValid else { return begin(.verify(own)) }
+        transition(to: .held(own, isLost: false))
         actions.append(.grant(own))
         notifyOfRevocation(own)
-        watchWhatMatters()
+        requestMissingWatches()
     }
 
     /// Handles the result of the quorum write, and grants the lock if the write made the lease valid.
-    mutating func proved(_ result: Result<Void, RequestFailure>) {
-        guard case .proving(let own) = phase else { return }
+    mutating func verified(_ result: Result<Void, RequestFailure>) {
+        guard case .verifying(let own) = phase else { return }
         switch result {
         case .success where leaseIsValid:
             grant(own)
         case .success:
-            become(.resting(.prove(own)))
-            pause(.untilNextProof)
+            transition(to: .delayed(.verify(own)))
+            pause(.untilNextQuorumWrite)
         case .failure(let failure) where failure.code == .noNode:
             begin(.enter)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            retryLater(.prove(own))
+            retryLater(.verify(own))
         case .failure(let failure):
-            departure = .failed(failure, operation: "check")
+            exitReason = .failed(failure, operation: "check")
             leave(own)
         }
     }
@@ -334,44 +339,44 @@ extension QueueMachine {
 /// A waiter sets its watch before it lists the queue. If the listing shows that the predecessor is still waiting, the
 /// touch has not happened yet, and the watch will report it.
 extension QueueMachine {
-    enum Poke: Hashable, Sendable {
-        case due, underway
+    enum TouchState: Hashable, Sendable {
+        case due, inFlight
     }
 
     struct Replacement: Hashable, Sendable {
         var name: String
-        var isUnderway: Bool
+        var isInFlight: Bool
         /// Whether a heartbeat found the writer's znode missing, in which case the lease depends on the reader's znode.
-        var writerIsGone = false
+        var writerIsMissing = false
     }
 
-    mutating func pokeIfDue() {
-        guard poke == .due, isConnected else { return }
+    mutating func touchIfDue() {
+        guard touch == .due, isConnected else { return }
         switch phase {
-        case .held(let own, _), .proving(let own), .stalled(.prove(let own)), .resting(.prove(let own)):
-            poke = .underway
-            actions.append(.poke(own.name))
+        case .held(let own, _), .verifying(let own), .awaitingRetry(.verify(let own)), .delayed(.verify(let own)):
+            touch = .inFlight
+            actions.append(.touch(own.name))
         default:
             break
         }
     }
 
-    mutating func poked(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard poke == .underway else { return }
+    mutating func touched(_ name: String, _ result: Result<Void, RequestFailure>) {
+        guard touch == .inFlight else { return }
         switch result {
         case .success:
-            poke = nil
+            touch = nil
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown || failure.code == .badVersion:
-            poke = .due
+            touch = .due
             attempts += 1
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
             return
         case .failure(let failure):
-            poke = nil
+            touch = nil
             // If the znode no longer exists, its deletion has already woken the successor.
-            if failure.code != .noNode { actions.append(.cannotPoke(name, failure)) }
+            if failure.code != .noNode { actions.append(.reportTouchFailure(name, failure)) }
         }
-        watchWhatMatters()
+        requestMissingWatches()
     }
 
     // MARK: Downgrade
@@ -385,17 +390,17 @@ extension QueueMachine {
         guard case .held(let own, isLost: false) = phase, policy.claim == .write, replacement == nil,
             let name = ContenderName(own.name)?.downgraded
         else {
-            return actions.append(.tellDowngrade(.failure(RequestFailure(.invalidArgument))))
+            return actions.append(.notifyDowngrade(.failure(RequestFailure(.invalidArgument))))
         }
-        replacement = Replacement(name: name, isUnderway: false)
+        replacement = Replacement(name: name, isInFlight: false)
         replaceIfDue()
     }
 
     mutating func replaceIfDue() {
-        guard let name = replacement?.name, replacement?.isUnderway == false, isConnected,
+        guard let name = replacement?.name, replacement?.isInFlight == false, isConnected,
             case .held(let own, _) = phase
         else { return }
-        replacement?.isUnderway = true
+        replacement?.isInFlight = true
         actions.append(.replace(own.name, with: name))
     }
 
@@ -408,48 +413,48 @@ extension QueueMachine {
             // An earlier attempt succeeded but its response was lost. No other contender can have this name.
             replaced(own, by: name, isLost)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            replacement?.isUnderway = false
+            replacement?.isInFlight = false
             attempts += 1
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
         case .failure(let failure):
             dropReplacement(failure)
             // The writer's znode may have been deleted, so set its watch again to find out.
             watches[own.name] = nil
-            watchWhatMatters()
+            requestMissingWatches()
         }
     }
 
-    private mutating func replaced(_ own: Own, by name: String, _ isLost: Bool) {
+    private mutating func replaced(_ own: OwnNode, by name: String, _ isLost: Bool) {
         // A downgrade continues the same grant, so the fencing token does not change.
-        let reader = Own(name: name, czxid: own.czxid)
+        let reader = OwnNode(name: name, czxid: own.czxid)
         replacement = nil
         policy.claim = .read
         watches[own.name] = nil
-        become(.held(reader, isLost: isLost))
-        actions.append(.tellDowngrade(.success(reader)))
-        watchWhatMatters()
+        transition(to: .held(reader, isLost: isLost))
+        actions.append(.notifyDowngrade(.success(reader)))
+        requestMissingWatches()
     }
 
     /// Handles a heartbeat that found a znode missing while the outcome of the downgrade is still unknown.
-    private mutating func nodeMissingDuringDowngrade(_ name: String, _ own: Own) {
+    private mutating func nodeMissingDuringDowngrade(_ name: String, _ own: OwnNode) {
         if name == own.name {
-            replacement?.writerIsGone = true
+            replacement?.writerIsMissing = true
         } else if name == replacement?.name {
             leaseEnded(.nodeDeleted)
         }
     }
 
     /// Returns the znode that the holder's lease depends on.
-    private func holdingNode(_ own: Own) -> Own {
-        guard let replacement, replacement.writerIsGone else { return own }
-        return Own(name: replacement.name, czxid: own.czxid)
+    private func holdingNode(_ own: OwnNode) -> OwnNode {
+        guard let replacement, replacement.writerIsMissing else { return own }
+        return OwnNode(name: replacement.name, czxid: own.czxid)
     }
 
     /// Abandons the downgrade, if there is one, and reports the failure.
     private mutating func dropReplacement(_ failure: RequestFailure) {
         guard replacement != nil else { return }
         replacement = nil
-        actions.append(.tellDowngrade(.failure(failure)))
+        actions.append(.notifyDowngrade(.failure(failure)))
     }
 }
 
@@ -466,7 +471,7 @@ extension QueueMachine {
         var request: RevocationRequest
     }
 
-    mutating func asked(_ node: String, _ request: RevocationRequest) {
+    mutating func revocationRequested(_ node: String, _ request: RevocationRequest) {
         let received = Revocation(node: node, request: request)
         guard revocation != received else { return }
         revocation = received
@@ -475,9 +480,9 @@ extension QueueMachine {
 
     /// Notifies the holder of the revocation request, if there is one. A waiter is notified when it is granted the
     /// lock.
-    private mutating func notifyOfRevocation(_ own: Own) {
+    private mutating func notifyOfRevocation(_ own: OwnNode) {
         guard let revocation, revocation.node == own.name else { return }
-        actions.append(.tellRevocation(revocation.request))
+        actions.append(.notifyRevocation(revocation.request))
     }
 }
 
@@ -490,18 +495,18 @@ extension QueueMachine {
 extension QueueMachine {
     mutating func leaseEnded(_ reason: LossReason) {
         guard case .held(let own, isLost: false) = phase else { return }
-        become(.held(own, isLost: true))
+        transition(to: .held(own, isLost: true))
         actions.append(.lose(reason))
         // Fail a pending downgrade now, because its response may arrive late or never.
-        if replacement != nil { actions.append(.tellDowngrade(.failure(RequestFailure(.noNode)))) }
+        if replacement != nil { actions.append(.notifyDowngrade(.failure(RequestFailure(.noNode)))) }
     }
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
         isConnected = false
-        strays = [:]
+        pendingDeletes = [:]
         watches = Watches()
         hasWaited = false
-        poke = nil
+        touch = nil
         switch phase {
         case .ended:
             return
@@ -511,15 +516,15 @@ extension QueueMachine {
             if !isLost { actions.append(.lose(LossReason(code))) }
             dropReplacement(RequestFailure(code))
             finish()
-        case _ where departure != nil:
+        case _ where exitReason != nil:
             finish()
         // If the contender was already queued, the session worked until an additional credential was rejected. The
         // client drops that credential in its next session, so the contender can enter again.
-        case _ where code == .sessionExpired || code == .authenticationFailed && phase.hasPlace:
-            become(.betweenSessions)
+        case _ where code == .sessionExpired || code == .authenticationFailed && phase.isQueued:
+            transition(to: .betweenSessions)
             actions.append(.awaitSession)
         default:
-            departure = .failed(RequestFailure(code), operation: "acquire")
+            exitReason = .failed(RequestFailure(code), operation: "acquire")
             finish()
         }
     }
@@ -530,94 +535,97 @@ extension QueueMachine {
 /// Handles leaving the queue. The contender deletes only its own znodes, and retries until they are deleted or the
 /// session ends.
 extension QueueMachine {
-    mutating func giveUp(_ reason: Departure) {
-        guard departure == nil else { return }
+    mutating func giveUp(_ reason: ExitReason) {
+        guard exitReason == nil else { return }
         switch phase {
         case .held, .leaving, .ended:
             return
-        case .front(let own), .proving(let own), .stalled(.list(let own)),
-            .stalled(.listAndWatch(let own)), .stalled(.prove(let own)), .resting(.prove(let own)):
-            departure = reason
+        case .firstWaiter(let own), .verifying(let own), .awaitingRetry(.list(let own)),
+            .awaitingRetry(.listAndWatch(let own)), .awaitingRetry(.verify(let own)), .delayed(.verify(let own)):
+            exitReason = reason
             leave(own)
         case .listing(let own):
-            departure = reason
-            lookOnceMore()
+            exitReason = reason
+            refreshPosition()
             leave(own)
         case .waiting(let wait):
-            departure = reason
-            lookOnceMore()
-            leave(wait.own, recording: rules.recordsWhenGivingUp)
-        case .idle, .betweenSessions, .makingParents, .stalled(.enter), .stalled(.makeParents), .resting:
-            departure = reason
+            exitReason = reason
+            refreshPosition()
+            leave(wait.own, recording: injectedBugs.recordsWaiterAsLastHead)
+        case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
+            .delayed:
+            exitReason = reason
             finish()
-        case .entering, .recovering, .adopting, .stalled(.recover), .stalled(.adopt):
+        case .entering, .recovering, .adopting, .awaitingRetry(.recover), .awaitingRetry(.adopt):
             // A znode may exist, but that is not known until the response arrives.
-            departure = reason
-            if !isConnected { depart() }
+            exitReason = reason
+            if !isConnected { reportExit() }
         }
     }
 
     mutating func release() {
         guard case .held(let own, let isLost) = phase else { return }
-        departure = .released
+        exitReason = .released
         guard !isLost else { return leave(own) }
         // A holder that shares the lock is not necessarily the head, so its release says nothing about the contenders
         // ahead of it. During a downgrade, the reader's znode may already exist, and the next contender must wait for
         // it.
-        if policy.excludesAll, replacement == nil { actions.append(.yield(own)) }
+        if policy.isExclusive, replacement == nil { actions.append(.yield(own)) }
         // A holder that never waited need not record itself, because its successor saw it at the head in its own
         // listing.
-        leave(own, recording: policy.excludesAll && hasWaited && parentIsOurs == true)
+        leave(own, recording: policy.isExclusive && hasWaited && parentIsOurs == true)
     }
 
-    mutating func leave(_ own: Own, recording: Bool = false) {
-        become(.leaving)
-        poke = nil
-        if rules.forgetsCleanUp, departure != .released { return finish() }
+    mutating func leave(_ own: OwnNode, recording: Bool = false) {
+        transition(to: .leaving)
+        touch = nil
+        if injectedBugs.skipsCleanup, exitReason != .released { return finish() }
         remove(own.name, recording: recording)
         // Delete the reader's znode after the writer's. Once the writer's znode is deleted, a pending downgrade
         // transaction fails and can no longer create the reader's.
         if let name = replacement?.name { remove(name) }
         dropReplacement(RequestFailure(.noNode))
-        if !isConnected { depart() }
+        if !isConnected { reportExit() }
     }
 
     /// Lists the queue one last time, so that a caller that timed out learns how many contenders were still ahead.
-    mutating func lookOnceMore() {
-        if departure == .timedOut { actions.append(.list(step: Self.lastLookStep)) }
+    mutating func refreshPosition() {
+        if exitReason == .timedOut { actions.append(.list(step: Self.refreshPositionStep)) }
     }
 
     /// Handles the listing that was sent together with the delete request.
-    mutating func lookedOnceMore(_ result: Result<QueueListing, RequestFailure>) {
-        guard case .leaving = phase, !hasDeparted, case .success(let queue) = result, let own = strays.keys.first else {
+    mutating func positionRefreshed(_ result: Result<QueueListing, RequestFailure>) {
+        guard case .leaving = phase, !hasReportedExit, case .success(let queue) = result,
+            let own = pendingDeletes.keys.first
+        else {
             return
         }
-        lastLook =
-            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, injectedBugs: rules)?.summary
-            ?? lastLook
+        lastKnownPosition =
+            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, injectedBugs: injectedBugs)?.summary
+            ?? lastKnownPosition
     }
 
     // MARK: Deleting znodes
 
     mutating func remove(_ name: String, recording: Bool = false) {
-        strays[name] = Removal(isUnderway: true, recording: recording)
+        pendingDeletes[name] = PendingDelete(isInFlight: true, recording: recording)
         actions.append(.delete(name, recording: recording))
     }
 
-    mutating func removeStrays() {
-        for name in strays.keys.sorted() where strays[name]?.isUnderway == false { remove(name) }
+    mutating func retryPendingDeletes() {
+        for name in pendingDeletes.keys.sorted() where pendingDeletes[name]?.isInFlight == false { remove(name) }
     }
 
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard let removal = strays[name] else { return }
+        guard let removal = pendingDeletes[name] else { return }
         switch result {
         case .success:
-            strays[name] = nil
+            pendingDeletes[name] = nil
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
-            strays[name] = nil
+            pendingDeletes[name] = nil
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            strays[name]?.isUnderway = false
+            pendingDeletes[name]?.isInFlight = false
             attempts += 1
             actions.append(.pause(.backOff(attempt: attempts), step: step))
         case .failure where removal.recording:
@@ -625,28 +633,28 @@ extension QueueMachine {
             // head.
             remove(name)
         case .failure(let failure):
-            strays[name] = nil
-            actions.append(.leaveBehind(name, failure))
+            pendingDeletes[name] = nil
+            actions.append(.reportOrphan(name, failure))
         }
         finishIfClean()
     }
 
     mutating func finishIfClean() {
-        if case .leaving = phase, strays.isEmpty { finish() }
+        if case .leaving = phase, pendingDeletes.isEmpty { finish() }
     }
 
     // MARK: End
 
     mutating func finish() {
-        depart()
-        guard strays.isEmpty else { return become(.leaving) }
-        become(.ended)
+        reportExit()
+        guard pendingDeletes.isEmpty else { return transition(to: .leaving) }
+        transition(to: .ended)
         actions.append(.end)
     }
 
-    mutating func depart() {
-        guard let reason = departure, !hasDeparted else { return }
-        hasDeparted = true
-        actions.append(.depart(reason, lastLook))
+    mutating func reportExit() {
+        guard let reason = exitReason, !hasReportedExit else { return }
+        hasReportedExit = true
+        actions.append(.reportExit(reason, lastKnownPosition))
     }
 }

@@ -16,7 +16,7 @@ import ZooKeeper
 /// not apply to the current phase, because they are responses to obsolete requests.
 struct QueueMachine: Sendable {
     /// The contender's znode.
-    struct Own: Hashable, Sendable {
+    struct OwnNode: Hashable, Sendable {
         var name: String
         /// The ID of the transaction that created the znode. It increases with every grant, even if the parent is
         /// recreated, the ZooKeeper leader changes or the sequence number wraps around.
@@ -24,7 +24,7 @@ struct QueueMachine: Sendable {
     }
 
     /// The reason why a contender leaves the queue.
-    enum Departure: Hashable, Sendable {
+    enum ExitReason: Hashable, Sendable {
         case released
         case timedOut
         case cancelled
@@ -34,27 +34,27 @@ struct QueueMachine: Sendable {
         indirect case failed(RequestFailure, operation: String)
         /// The parent belongs to a semaphore with a different number of permits. `found` is `nil` if the parent does
         /// not belong to a semaphore at all.
-        indirect case disagrees(found: Int?)
+        indirect case permitCountMismatch(found: Int?)
         /// The path belongs to a striped lock with a different layout. `found` is `nil` if the path does not belong to
         /// a striped lock at all.
-        indirect case stripesDisagree(expected: StripeLayout, found: StripeLayout?)
+        indirect case stripeLayoutMismatch(expected: StripeLayout, found: StripeLayout?)
 
         /// The contender requested permits that could never have been granted.
-        indirect case neverGranted(QueueView.DeadEnd)
+        indirect case unsatisfiable(QueueView.UnsatisfiableReason)
 
-        static let shuttingDown = Departure.failed(.shuttingDown, operation: "acquire")
+        static let shuttingDown = ExitReason.failed(.shuttingDown, operation: "acquire")
     }
 
     /// The state of a delete request that has not succeeded yet.
-    struct Removal: Hashable, Sendable {
-        var isUnderway: Bool
+    struct PendingDelete: Hashable, Sendable {
+        var isInFlight: Bool
         var recording: Bool
     }
 
     /// A placeholder for a child's name that refers to the parent's whole list of children.
     static let allChildren = ""
     /// The step number reserved for the final listing that a contender requests as it leaves.
-    static let lastLookStep = -1
+    static let refreshPositionStep = -1
 
     // Configuration.
 
@@ -62,8 +62,8 @@ struct QueueMachine: Sendable {
     let onlyIfAvailable: Bool
     /// Whether a ``MultiLockMachine`` enters this queue on the contender's behalf, together with other queues. If so,
     /// this machine never creates a znode itself.
-    let isPlaced: Bool
-    let rules: QueueRules
+    let isPartOfMultiLock: Bool
+    let injectedBugs: InjectedBugs
     /// Changes at most once, when a writer downgrades to a reader.
     var policy: QueuePolicy
 
@@ -94,21 +94,21 @@ struct QueueMachine: Sendable {
     /// because a duplicate znode may be deleted while this one remains.
     var firstNode: ContenderName?
     /// The znodes that still have to be deleted, by name.
-    var strays: [String: Removal] = [:]
+    var pendingDeletes: [String: PendingDelete] = [:]
 
     // What is known about the queue and its parent znode.
 
     /// Whether the contender enters without listing the queue. No listing is needed if the create response shows that
     /// the contender is first.
-    var isVacant = false
+    var expectsEmptyQueue = false
     /// Whether the contender had to wait after it entered.
     var hasWaited = false
-    var lastLook: QueueView.Ahead?
+    var lastKnownPosition: QueueView.Ahead?
     /// The number of consecutive times that the parent was created. The contender fails if the parent keeps being
     /// deleted.
     var parentAttempts = 0
     /// The number of consecutive listings which showed that the requested permits can never be granted.
-    var deadEnds: UInt8 = 0
+    var unsatisfiableListings: UInt8 = 0
     /// Whether the last head may be recorded in the parent's data. This is allowed if this library wrote the data and
     /// the path does not belong to a semaphore. The value is `nil` until the parent has been read.
     var parentIsOurs: Bool?
@@ -116,12 +116,12 @@ struct QueueMachine: Sendable {
     /// inner one is `nil` if the parent stores no number.
     var parentPermits: Int??
     /// The permanent failure that prevents the contender from reading the parent.
-    @Boxed var parentRefusal: RequestFailure? = nil
+    @Boxed var parentReadFailure: RequestFailure? = nil
 
     // State while the contender holds the lock.
 
     /// Set while a write to the contender's znode is due or in flight.
-    var poke: Poke?
+    var touch: TouchState?
     /// The reader's znode that replaces the writer's during a downgrade.
     @Boxed var replacement: Replacement? = nil
     /// The most recent revocation request found in the contender's znode.
@@ -129,21 +129,22 @@ struct QueueMachine: Sendable {
 
     // State for leaving the queue.
 
-    var departure: Departure?
+    var exitReason: ExitReason?
     /// Whether the callers that wait for this contender have been resumed.
-    var hasDeparted = false
+    var hasReportedExit = false
 
     static let maximumParentAttempts = 10
     /// The number of retries before an unsatisfiable request fails. Each retry follows a pause of 20 ms.
-    static let maximumDeadEnds = 10
+    static let maximumUnsatisfiableListings = 10
 
     init(
-        onlyIfAvailable: Bool, isPlaced: Bool = false, policy: QueuePolicy = .exclusive, rules: QueueRules = .sound
+        onlyIfAvailable: Bool, isPartOfMultiLock: Bool = false, policy: QueuePolicy = .exclusive,
+        injectedBugs: InjectedBugs = .none
     ) {
         self.onlyIfAvailable = onlyIfAvailable
-        self.isPlaced = isPlaced
+        self.isPartOfMultiLock = isPartOfMultiLock
         self.policy = policy
-        self.rules = rules
+        self.injectedBugs = injectedBugs
     }
 
     /// Returns whether the znode with this name was created by the current attempt to enter the queue.
@@ -158,20 +159,21 @@ struct QueueMachine: Sendable {
         self.leaseIsValid = leaseIsValid
         switch event {
         case .enter(let uuid, let isConnected, let expectsEmptyQueue): enter(uuid, isConnected, expectsEmptyQueue)
-        case .placed(let own, let uuid, let isConnected, let listed): placed(own, uuid, isConnected, listed)
+        case .nodeAssigned(let own, let uuid, let isConnected, let listed): nodeAssigned(own, uuid, isConnected, listed)
         case .created(let result, let isFirst): created(result, isFirst)
-        case .listed(let step, let result): if step == self.step { listed(result) } else { lookedOnceMore(result) }
-        case .parentsMade(step, let result): parentsMade(result)
+        case .listed(let step, let result): if step == self.step { listed(result) } else { positionRefreshed(result) }
+        case .parentsCreated(step, let result): parentsCreated(result)
         case .watched(let name, let result): watched(name, result)
         case .changed(let name, let kind): changed(name, kind)
-        case .revocationRequested(let name, let request): asked(name, request)
-        case .looked(let step, let result): if step == self.step { looked(result) } else { keepRefusal(result) }
+        case .revocationRequested(let name, let request): revocationRequested(name, request)
+        case .parentRead(let step, let result):
+            if step == self.step { parentRead(result) } else { recordParentReadFailure(result) }
         case .predecessorYielded(let name): predecessorYielded(name)
-        case .poked(let name, let result): poked(name, result)
+        case .touched(let name, let result): touched(name, result)
         case .downgrade: downgrade()
         case .replaced(let name, let result): replaced(name, result)
-        case .proved(step, let result): proved(result)
-        case .nodeGone(let name): nodeGone(name)
+        case .verified(step, let result): verified(result)
+        case .nodeMissing(let name): nodeMissing(name)
         case .leaseEnded(let reason): leaseEnded(reason)
         case .flushed(step, let result): flushed(result)
         case .nodeRead(step, let result): nodeRead(result)
@@ -181,15 +183,15 @@ struct QueueMachine: Sendable {
         case .suspended: suspended()
         case .sessionEnded(let code): sessionEnded(code)
         case .giveUp(let reason): giveUp(reason)
-        case .patienceEnded: depart()
+        case .cleanupTimedOut: reportExit()
         case .release: release()
-        case .parentsMade, .proved, .flushed, .nodeRead: break
+        case .parentsCreated, .verified, .flushed, .nodeRead: break
         }
         defer { actions = [] }
         return actions
     }
 
-    mutating func become(_ phase: Phase) {
+    mutating func transition(to phase: Phase) {
         self.phase = phase
     }
 
@@ -199,30 +201,30 @@ struct QueueMachine: Sendable {
     mutating func begin(_ next: Step) {
         step += 1
         switch next {
-        case .enter where isPlaced:
-            displace()
+        case .enter where isPartOfMultiLock:
+            reportPositionLost()
         case .enter:
             // The parent may have been recreated with different data in the meantime.
             parentIsOurs = nil
-            (parentPermits, parentRefusal) = (nil, nil)
-            poke = nil
+            (parentPermits, parentReadFailure) = (nil, nil)
+            touch = nil
             phase = .entering(created: nil, listed: nil)
             actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             firstNode = nil
-            if !isVacant { list() }
-        case .makeParents:
-            phase = .makingParents
-            actions.append(.makeParents(step: step))
+            if !expectsEmptyQueue { list() }
+        case .createParents:
+            phase = .creatingParents
+            actions.append(.createParents(step: step))
         case .list(let own):
             phase = .listing(own)
             list()
         case .listAndWatch(let own):
             phase = .listing(own)
-            watches[Self.allChildren] = .asked
+            watches[Self.allChildren] = .requested
             actions.append(.listAndWatch(step: step))
-        case .prove(let own):
-            phase = .proving(own)
-            actions.append(.prove(own, step: step))
+        case .verify(let own):
+            phase = .verifying(own)
+            actions.append(.verify(own, step: step))
         case .recover(let isSecondCheck):
             phase = .recovering(flushed: nil, listed: nil, isSecondCheck: isSecondCheck)
             actions += [.flush(step: step), .list(step: step)]
@@ -234,14 +236,14 @@ struct QueueMachine: Sendable {
 
     /// Lists the queue. For a semaphore, this first reads the parent unless the number of permits is already known.
     mutating func list() {
-        if policy.isCounted, parentPermits == nil { actions.append(.look(step: step)) }
+        if policy.isSemaphore, parentPermits == nil { actions.append(.readParent(step: step)) }
         actions.append(.list(step: step))
     }
 
     /// Schedules a retry of a step that failed with a transient error. The retry starts after a back-off that grows
     /// with each failure, or as soon as the session reconnects.
     mutating func retryLater(_ next: Step) {
-        phase = .stalled(next)
+        phase = .awaitingRetry(next)
         attempts += 1
         pause(.backOff(attempt: attempts))
     }
@@ -254,14 +256,14 @@ struct QueueMachine: Sendable {
     private mutating func paused(_ step: Int) {
         if step == self.step {
             switch phase {
-            case .stalled(let next), .resting(let next): begin(next)
-            case .waiting, .held: watchWhatMatters()
+            case .awaitingRetry(let next), .delayed(let next): begin(next)
+            case .waiting, .held: requestMissingWatches()
             default: break
             }
         }
-        pokeIfDue()
+        touchIfDue()
         replaceIfDue()
-        removeStrays()
+        retryPendingDeletes()
     }
 
     // MARK: Session
@@ -269,22 +271,22 @@ struct QueueMachine: Sendable {
     private mutating func connected() {
         isConnected = true
         switch phase {
-        case .stalled(let next): begin(next)
+        case .awaitingRetry(let next): begin(next)
         case .waiting(let wait): resume(wait)
-        case .front(let own): begin(.list(own))
-        case .held: watchWhatMatters()
+        case .firstWaiter(let own): begin(.list(own))
+        case .held: requestMissingWatches()
         default: break
         }
-        pokeIfDue()
+        touchIfDue()
         replaceIfDue()
-        removeStrays()
+        retryPendingDeletes()
     }
 
     private mutating func suspended() {
         isConnected = false
-        if !rules.keepsArmsAcrossConnections { watches = Watches() }
+        if !injectedBugs.trustsWatchesOfOldConnections { watches = Watches() }
         // The clean-up may take until the session ends, so do not make callers wait for it.
-        depart()
+        reportExit()
     }
 }
 
@@ -294,17 +296,17 @@ extension QueueMachine {
     /// An operation that the machine can begin, and retry if it fails.
     enum Step: Hashable, Sendable {
         case enter
-        case makeParents
-        case list(Own)
-        case listAndWatch(Own)
-        case prove(Own)
+        case createParents
+        case list(OwnNode)
+        case listAndWatch(OwnNode)
+        case verify(OwnNode)
         case recover(isSecondCheck: Bool)
         case adopt(name: String, queue: QueueListing)
 
-        fileprivate var hasPlace: Bool {
+        fileprivate var isQueued: Bool {
             switch self {
-            case .list, .listAndWatch, .prove, .adopt: true
-            case .enter, .makeParents, .recover: false
+            case .list, .listAndWatch, .verify, .adopt: true
+            case .enter, .createParents, .recover: false
             }
         }
     }
@@ -317,24 +319,24 @@ extension QueueMachine {
         /// The znode is being created, and a listing of the queue follows immediately. Next: `held` or `verifying` if
         /// no contender blocks this one, otherwise `waiting` or `firstWaiter`; `creatingParents` if the path does not
         /// exist; `recovering` if the response is lost.
-        case entering(created: Result<Own, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
+        case entering(created: Result<OwnNode, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
         /// The lock's path is being created. Next: `entering`.
-        case makingParents
+        case creatingParents
         /// The queue is being listed again because the last listing is inconclusive or out of date. Next: the same
         /// phases as after `entering`.
-        case listing(Own)
+        case listing(OwnNode)
         /// The contender waits for its predecessor to leave. Next: `held` or `verifying` once it has left, or `listing`
         /// to check for other contenders ahead; `entering` if another client deletes this contender's znode.
         case waiting(Wait)
         /// The contender is the first waiter of a semaphore. All contenders ahead hold permits, and any of them may
         /// release next. Next: `listing` when a contender joins or leaves the queue.
-        case front(Own)
+        case firstWaiter(OwnNode)
         /// The lock is free for this contender, but too little of the lease remains, so a quorum write must verify the
         /// session first. Next: `held`.
-        case proving(Own)
+        case verifying(OwnNode)
         /// The lock has been granted. If `isLost` is true, the lease has ended but the znode may still exist. Next:
         /// `leaving` when the lock is released; `ended` when the znode is deleted or the session ends.
-        case held(Own, isLost: Bool)
+        case held(OwnNode, isLost: Bool)
         /// The response to the create request was lost, and the contender is checking whether the znode exists. Next:
         /// `adopting` if it does, otherwise `entering`.
         case recovering(
@@ -344,9 +346,9 @@ extension QueueMachine {
         case adopting(name: String, queue: QueueListing)
         /// A step failed with a transient error. It is retried after a back-off or when the session reconnects,
         /// whichever comes first.
-        case stalled(Step)
+        case awaitingRetry(Step)
         /// A step begins when the current pause ends. Reconnecting does not shorten the pause.
-        case resting(Step)
+        case delayed(Step)
         /// The contender's znodes are being deleted. Next: `ended` when none remains.
         case leaving
         /// The session has expired, so the contender has lost its position in the queue. Next: `entering` in the next
@@ -356,11 +358,11 @@ extension QueueMachine {
         case ended
 
         /// Whether the contender has a znode in the queue and is waiting for the lock.
-        var hasPlace: Bool {
+        var isQueued: Bool {
             switch self {
-            case .listing, .waiting, .front, .proving, .adopting: true
-            case .stalled(let step), .resting(let step): step.hasPlace
-            case .idle, .entering, .makingParents, .held, .recovering, .leaving, .betweenSessions, .ended: false
+            case .listing, .waiting, .firstWaiter, .verifying, .adopting: true
+            case .awaitingRetry(let step), .delayed(let step): step.isQueued
+            case .idle, .entering, .creatingParents, .held, .recovering, .leaving, .betweenSessions, .ended: false
             }
         }
     }
@@ -373,32 +375,32 @@ extension QueueMachine {
     enum Event: Sendable {
         /// Enter the queue in the current session. `uuid` must never have been used before. `expectsEmptyQueue` is true
         /// if no other contender is expected in the queue.
-        case enter(uuid: String, isConnected: Bool, isVacant: Bool = false)
+        case enter(uuid: String, isConnected: Bool, expectsEmptyQueue: Bool = false)
         /// Start with a znode that a ``MultiLockMachine`` has created. See ``isPartOfMultiLock``.
-        case placed(Own, uuid: String, isConnected: Bool, Result<QueueListing, RequestFailure>)
+        case nodeAssigned(OwnNode, uuid: String, isConnected: Bool, Result<QueueListing, RequestFailure>)
         /// The result of creating the contender's znode. `isFirst` is true if the znode is known to be first in the
         /// queue.
-        case created(Result<Own, RequestFailure>, isFirst: Bool = false)
+        case created(Result<OwnNode, RequestFailure>, isFirst: Bool = false)
         case listed(step: Int, Result<QueueListing, RequestFailure>)
-        case parentsMade(step: Int, Result<Void, RequestFailure>)
+        case parentsCreated(step: Int, Result<Void, RequestFailure>)
         /// The result of setting a watch on a znode. The failure `noNode` means that the znode has been deleted.
         case watched(String, Result<Void, RequestFailure>)
         /// A watch has fired.
         case changed(String, WatchEvent.Kind)
         /// Another client has written a revocation request to this znode, which belongs to the contender.
         case revocationRequested(String, RevocationRequest)
-        case looked(step: Int, Result<ParentData, RequestFailure>)
+        case parentRead(step: Int, Result<ParentData, RequestFailure>)
         /// The result of touching the contender's znode.
-        case poked(String, Result<Void, RequestFailure>)
+        case touched(String, Result<Void, RequestFailure>)
         /// The writer that holds the lock requests a downgrade to a reader.
         case downgrade
         /// The result of replacing the writer's znode with a reader's.
         case replaced(String, Result<Void, RequestFailure>)
         /// A holder in the same session has finished, and its znode is about to be deleted.
         case predecessorYielded(String)
-        case proved(step: Int, Result<Void, RequestFailure>)
+        case verified(step: Int, Result<Void, RequestFailure>)
         /// This znode was found to be missing. It may be an earlier znode that the contender has since replaced.
-        case nodeGone(String)
+        case nodeMissing(String)
         /// The lease can no longer be trusted, although the session has not been reported as ended.
         case leaseEnded(LossReason)
         case flushed(step: Int, Result<Void, RequestFailure>)
@@ -409,9 +411,9 @@ extension QueueMachine {
         case connected
         case suspended
         case sessionEnded(ZooKeeperError.Code)
-        case giveUp(Departure)
+        case giveUp(ExitReason)
         /// The caller has released the lock or stopped waiting, and its wait for the clean-up has timed out.
-        case patienceEnded
+        case cleanupTimedOut
         case release
     }
 
@@ -423,20 +425,20 @@ extension QueueMachine {
         /// List the queue and set a child watch on it. The watch is reported under the name
         /// ``QueueMachine/allChildren``.
         case listAndWatch(step: Int)
-        case makeParents(step: Int)
+        case createParents(step: Int)
         /// Read a znode and watch it. `exists` is unsuitable because it leaves a watch behind if the znode is missing,
         /// and because it reports no events for a znode that the contender has no permission to read.
         case watch(String)
         /// Read the parent's data.
-        case look(step: Int)
+        case readParent(step: Int)
         /// Rewrite the contender's znode with the same data, so that its watchers list the queue again.
-        case poke(String)
+        case touch(String)
         /// Create a reader's znode and delete the writer's in one transaction.
         case replace(String, with: String)
         /// Report the result of a downgrade.
-        case tellDowngrade(Result<Own, RequestFailure>)
+        case notifyDowngrade(Result<OwnNode, RequestFailure>)
         /// Send a quorum write to verify that the session is alive and that the contender's znode exists.
-        case prove(Own, step: Int)
+        case verify(OwnNode, step: Int)
         /// Send a quorum write that changes nothing. Once it completes, any request sent over a lost connection has
         /// either been executed or never will be. `sync` gives no such guarantee, because even a deposed leader
         /// responds to it.
@@ -447,28 +449,28 @@ extension QueueMachine {
         case delete(String, recording: Bool)
         /// The body has ended. If the next contender uses the same session, it can be notified before the znode is
         /// deleted.
-        case yield(Own)
+        case yield(OwnNode)
         /// Wait, and then send the `paused` event.
         case pause(Pause, step: Int)
         // Indirect, because this case is several times larger than the others.
-        indirect case tellPosition(Own, QueueView)
-        case grant(Own)
+        indirect case notifyPosition(OwnNode, QueueView)
+        case grant(OwnNode)
         /// Notify the holder that its lease has ended without a release.
         case lose(LossReason)
         /// Notify the holder of a revocation request.
-        case tellRevocation(RevocationRequest)
+        case notifyRevocation(RevocationRequest)
         /// Resume the callers that wait for the acquire or the release.
-        case depart(Departure, QueueView.Ahead?)
+        case reportExit(ExitReason, QueueView.Ahead?)
         /// The session has ended. Send the `enter` event again in the next session.
         case awaitSession
         /// The contender's znode is missing or has a duplicate, so the ``MultiLockMachine`` must enter the queues
         /// again. No action follows this one.
-        case displaced
+        case positionLost
         /// Report a znode that could not be deleted. It remains until the session ends.
-        case leaveBehind(String, RequestFailure)
+        case reportOrphan(String, RequestFailure)
         /// Report that the contender's znode could not be written to, which means that later waiters will be slow to
         /// notice free permits.
-        case cannotPoke(String, RequestFailure)
+        case reportTouchFailure(String, RequestFailure)
         /// The contender has finished, and there is nothing left to clean up.
         case end
     }
@@ -478,9 +480,9 @@ extension QueueMachine {
         /// each attempt.
         case backOff(attempt: Int)
         /// A pause long enough that a request sent over a lost connection can no longer be executed.
-        case untilStragglersAreGone
+        case untilStaleRequestsExpire
         /// A pause until another quorum write can make the lease valid.
-        case untilNextProof
+        case untilNextQuorumWrite
     }
 }
 
@@ -488,10 +490,10 @@ extension QueueMachine {
 
 extension QueueMachine {
     enum WatchProgress: Hashable, Sendable {
-        case asked
+        case requested
         case set
         /// The watch failed permanently, for example because the contender has no permission to read the znode.
-        case refused
+        case rejected
     }
 
     /// The state of each watch in one connection, by znode name.

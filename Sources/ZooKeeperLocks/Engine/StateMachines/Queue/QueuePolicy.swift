@@ -11,7 +11,7 @@ struct QueuePolicy: Hashable, Sendable {
     var naming = ContenderNaming.curator
     /// Whether the contender ignores reserved permits, because it requests all permits in order to resize the
     /// semaphore. See ``PermitReserve``.
-    var passesReserve = false
+    var ignoresReserve = false
     /// The permits that the requesting task already holds, if any.
     var held: HeldPermits?
 
@@ -25,15 +25,15 @@ struct QueuePolicy: Hashable, Sendable {
     }
 
     /// Returns the policy for acquiring all permits of a semaphore in order to resize it.
-    static func whole(of total: Int) -> QueuePolicy {
-        QueuePolicy(claim: .permits(total), permits: total, passesReserve: true)
+    static func allPermits(of total: Int) -> QueuePolicy {
+        QueuePolicy(claim: .permits(total), permits: total, ignoresReserve: true)
     }
 
     /// Returns whether this contender must wait for `ahead` to leave. For a semaphore, the sum of the permits decides
     /// instead.
-    func isInTheWay(_ ahead: ContenderName, _ injectedBugs: QueueRules) -> Bool {
+    func isBlocked(by ahead: ContenderName, injectedBugs: InjectedBugs) -> Bool {
         switch claim {
-        case .read: ahead.claim != .read && !(injectedBugs.readsPastWriters && ahead.claim == .write)
+        case .read: ahead.claim != .read && !(injectedBugs.letsReadersOvertakeWriters && ahead.claim == .write)
         case .exclusive, .write, .permits: true
         }
     }
@@ -42,23 +42,23 @@ struct QueuePolicy: Hashable, Sendable {
     /// access, so it takes all of them.
     func weight(_ contender: ContenderName) -> Int {
         guard let permits else { return 0 }
-        if passesReserve, PermitReserve.isPart(contender) { return 0 }
+        if ignoresReserve, PermitReserve.isReserveNode(contender) { return 0 }
         if case .permits(let count) = contender.claim { return count }
         return permits
     }
 
     /// Returns the number of reserved permits in `contenders`.
     func reserve(in contenders: some Sequence<ContenderName>) -> Int {
-        contenders.reduce(0) { $0 + (PermitReserve.isPart($1) ? weight($1) : 0) }
+        contenders.reduce(0) { $0 + (PermitReserve.isReserveNode($1) ? weight($1) : 0) }
     }
 
     /// Returns why this contender can never be granted its permits unless a contender in `ahead` stops waiting, or
     /// `nil` if the request can be satisfied.
     ///
     /// - Parameter reserve: The number of reserved permits in `ahead`.
-    func deadEnd(
+    func unsatisfiableReason(
         _ own: ContenderName, behind ahead: some Sequence<ContenderName>, reserve: Int
-    ) -> QueueView.DeadEnd? {
+    ) -> QueueView.UnsatisfiableReason? {
         guard let permits else { return nil }
         if reserve + weight(own) > permits {
             // A contender that requests all permits may be about to resize the semaphore, which frees the reserve.
@@ -81,16 +81,16 @@ struct QueuePolicy: Hashable, Sendable {
 
     /// Returns whether it is useful to watch the contender ahead of `predecessor` as well. This is the case when the
     /// blocking contenders hold the lock one at a time and therefore leave in order.
-    func watchesForerunner(of predecessor: ContenderName) -> Bool {
+    func watchesSecondPredecessor(of predecessor: ContenderName) -> Bool {
         claim == .read || predecessor.claim == .exclusive
     }
 
     /// Whether grants depend on a sum of permits. A single znode says little about that sum, so the queue is listed
     /// again whenever a watched znode changes.
-    var isCounted: Bool { permits != nil }
+    var isSemaphore: Bool { permits != nil }
 
     /// Whether the contender holds the lock alone, which means that the holder is the head of the queue.
-    var excludesAll: Bool { claim == .exclusive || claim == .write }
+    var isExclusive: Bool { claim == .exclusive || claim == .write }
 
     /// The initial data of the parent znode.
     var parentData: [UInt8] { permits.map(ParentData.semaphore) ?? ParentData.empty }

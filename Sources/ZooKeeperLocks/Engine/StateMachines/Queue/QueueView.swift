@@ -1,17 +1,17 @@
 /// One contender's position in the queue, derived from one listing of the lock's children.
 struct QueueView: Hashable, Sendable {
     /// The condition under which the contender can be granted the lock, according to the listing.
-    enum Opening: Hashable, Sendable {
+    enum GrantCondition: Hashable, Sendable {
         case now
         /// The predecessor must leave first. If `isHead` is true, that is also sufficient, because no contender is or
         /// can get ahead of the predecessor.
         case afterPredecessor(isHead: Bool)
         /// All contenders ahead hold permits, and enough of them must release.
-        case afterSome
+        case afterEnoughReleases
     }
 
     /// The reason why a request for permits can never be granted unless a contender ahead stops waiting.
-    enum DeadEnd: Hashable, Sendable {
+    enum UnsatisfiableReason: Hashable, Sendable {
         /// The given number of permits is reserved, which leaves too few for the request.
         case reserve(Int)
         /// This contender, or one ahead of it, is waiting for permits that the requesting task already holds. The task
@@ -30,17 +30,17 @@ struct QueueView: Hashable, Sendable {
     /// The nearest contender ahead that blocks this one, if any.
     var predecessor: ContenderName?
     /// The next blocking contender ahead of the predecessor, or `nil` if there is none or watching it would not help.
-    var forerunner: ContenderName?
+    var secondPredecessor: ContenderName?
     /// The first contender in the queue, which holds the lock or is next to hold it.
     var head: ContenderName
-    var opening = Opening.now
-    var deadEnd: DeadEnd?
+    var grantCondition = GrantCondition.now
+    var unsatisfiableReason: UnsatisfiableReason?
     /// Whether any contender is queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
     /// Duplicate znodes with the same UUID, ahead of this one and behind it. They can exist if the client created its
     /// znode again after a lost response.
-    var earlierSibling: ContenderName?
-    var laterSiblings: [ContenderName] = []
+    var earlierDuplicate: ContenderName?
+    var laterDuplicates: [ContenderName] = []
 
     /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`
     /// because another client deleted it.
@@ -48,28 +48,28 @@ struct QueueView: Hashable, Sendable {
     /// - Parameter uuid: The contender's UUID if it may have duplicate znodes, otherwise `nil`.
     init?(
         _ queue: QueueListing, own: ContenderName?, uuid: String?, policy: QueuePolicy = .exclusive,
-        injectedBugs: QueueRules = .sound
+        injectedBugs: InjectedBugs = .none
     ) {
         guard let own, let ahead = queue.ahead(of: own, injectedBugs) else { return nil }
         self.ahead = ahead.count
         head = ahead.first ?? own
         if let uuid {
             for contender in queue.contenders(of: uuid) where contender != own {
-                if ahead.contains(contender) { earlierSibling = contender } else { laterSiblings.append(contender) }
+                if ahead.contains(contender) { earlierDuplicate = contender } else { laterDuplicates.append(contender) }
             }
         }
-        hasFollowers = queue.contenders.count - 1 - ahead.count > laterSiblings.count
-        for contender in ahead.reversed() where policy.isInTheWay(contender, injectedBugs) {
+        hasFollowers = queue.contenders.count - 1 - ahead.count > laterDuplicates.count
+        for contender in ahead.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
             guard predecessor != nil else {
                 predecessor = contender
                 continue
             }
-            forerunner = contender
+            secondPredecessor = contender
             break
         }
         guard let predecessor else { return }
         if let permits = policy.permits {
-            forerunner = nil
+            secondPredecessor = nil
             let reserve = policy.reserve(in: queue.numberedZero.filter { $0.precedes(own) })
             // If the contenders ahead request more permits than exist, the last of them is also waiting and will touch
             // its znode when it is granted. The reserve is left out of this sum, because it can be inserted ahead of
@@ -80,14 +80,15 @@ struct QueueView: Hashable, Sendable {
                 guard requested <= permits else { break }
                 requested += policy.weight(contender)
             }
-            opening =
+            grantCondition =
                 requested + reserve + policy.weight(own) <= permits
                 ? .now
-                : requested <= permits && !injectedBugs.watchesOneHolder ? .afterSome : .afterPredecessor(isHead: false)
-            deadEnd = policy.deadEnd(own, behind: ahead, reserve: reserve)
+                : requested <= permits && !injectedBugs.watchesOnlyLastHolder
+                    ? .afterEnoughReleases : .afterPredecessor(isHead: false)
+            unsatisfiableReason = policy.unsatisfiableReason(own, behind: ahead, reserve: reserve)
         } else {
-            opening = .afterPredecessor(isHead: forerunner == nil && policy.isConclusive(predecessor))
-            if !policy.watchesForerunner(of: predecessor) { forerunner = nil }
+            grantCondition = .afterPredecessor(isHead: secondPredecessor == nil && policy.isConclusive(predecessor))
+            if !policy.watchesSecondPredecessor(of: predecessor) { secondPredecessor = nil }
         }
     }
 

@@ -13,10 +13,10 @@ import ZooKeeper
 struct TurnMachine<Waiter: Sendable>: Sendable {
     let maxConsecutive: Int
     let linger: Duration
-    let rules: TurnRules
+    let injectedBugs: InjectedTurnBugs
     private(set) var node = Node.none
     private(set) var holder: Turn?
-    private(set) var line = WaitingLine<Waiter>()
+    private(set) var waiters = WaiterQueue<Waiter>()
     /// The ticket of the first waiting task, if that task wants the lock only if it is available and is waiting for the
     /// queue listing to find out.
     private var tryTicket: UInt64?
@@ -34,10 +34,10 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private(set) var wakesAt: Duration?
     private var actions: [Action] = []
 
-    init(maxConsecutive: Int, linger: Duration, firstTurn: UInt32 = 1, rules: TurnRules = .sound) {
+    init(maxConsecutive: Int, linger: Duration, firstTurn: UInt32 = 1, injectedBugs: InjectedTurnBugs = .none) {
         self.maxConsecutive = maxConsecutive
         self.linger = linger
-        self.rules = rules
+        self.injectedBugs = injectedBugs
         beforeFirstTurn = firstTurn - 1
     }
 
@@ -54,7 +54,8 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// Starts a turn immediately if the process holds the znode and no local task holds the lock or is waiting for it.
     mutating func take() -> Turn? {
-        guard case .held(let node, let czxid) = node, holder == nil, line.isEmpty, mayBeginTurn, !mustListFirst else {
+        guard case .held(let node, let czxid) = node, holder == nil, waiters.isEmpty, mayBeginTurn, !mustListFirst
+        else {
             return nil
         }
         return begin(node, czxid)
@@ -63,10 +64,10 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     /// Requests a turn, behind any tasks that are already waiting.
     ///
     /// - Parameter mayWait: Pass `false` if the task wants a turn only if the lock is available now.
-    mutating func ask(_ waiter: Waiter, mayWait: Bool = true) -> Answer {
+    mutating func request(_ waiter: Waiter, mayWait: Bool = true) -> TurnResponse {
         if let turn = take() { return .taken(turn) }
-        guard mayWait || mayBeFree else { return .refused(ahead: localAhead + line.count) }
-        let ticket = line.append(waiter)
+        guard mayWait || mayBeFree else { return .rejected(ahead: localAhead + waiters.count) }
+        let ticket = waiters.append(waiter)
         switch node {
         case .none: enterQueue(tryTicket: mayWait ? nil : ticket)
         case .held:
@@ -74,15 +75,15 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
             if contention == .unknown { requestListing() }
         case .entering: break
         }
-        return .waits(ticket: ticket, ahead: localAhead + line.count - 1)
+        return .waits(ticket: ticket, ahead: localAhead + waiters.count - 1)
     }
 
     /// Removes a task that has stopped waiting.
-    mutating func leave(_ ticket: UInt64, at now: Duration) -> Leave {
+    mutating func leave(_ ticket: UInt64, at now: Duration) -> LeaveResult {
         let ahead = localAhead
-        guard let (waiter, place) = line.remove(ticket) else { return .tooLate }
+        guard let (waiter, place) = waiters.remove(ticket) else { return .tooLate }
         if tryTicket == ticket { tryTicket = nil }
-        if line.isEmpty, case .entering(let entry, _) = node, !rules.forgetsEntry {
+        if waiters.isEmpty, case .entering(let entry, _) = node, !injectedBugs.leaksQueueEntry {
             node = .none
             actions.append(.withdraw(node: entry, waiter))
             return .withdraws
@@ -93,7 +94,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// Ends a turn when its body has ended.
     mutating func ended(_ turn: Turn, at now: Duration) {
-        if lostTurns.remove(turn) != nil { return actions.append(.giveBack(node: turn.node)) }
+        if lostTurns.remove(turn) != nil { return actions.append(.release(node: turn.node)) }
         guard holder == turn else { return }
         holder = nil
         advance()
@@ -102,7 +103,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     mutating func woken(at now: Duration) {
         wakesAt = nil
-        guard case .held = node, holder == nil, line.isEmpty else { return }
+        guard case .held = node, holder == nil, waiters.isEmpty else { return }
         if now - idleSince >= linger { releaseNode() } else { wake() }
     }
 
@@ -110,7 +111,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// - Parameter hasWaited: Whether other contenders were ahead in the queue.
     mutating func granted(_ entry: Int, czxid: Int64, hasWaited: Bool) {
-        guard case .entering(entry, _) = node else { return actions.append(.giveBack(node: entry)) }
+        guard case .entering(entry, _) = node else { return actions.append(.release(node: entry)) }
         node = .held(entry, czxid: czxid)
         (contention, hasRequestedListing, isRevoked, lastTurn) = (
             hasWaited ? .expected(counted: 0) : .unknown, false, false, beforeFirstTurn
@@ -120,17 +121,17 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// Handles a queue entry that will not be granted. `isTaken` is true if another contender holds the lock and the
     /// entry was not allowed to wait.
-    mutating func departed(_ entry: Int, isTaken: Bool) {
+    mutating func entryFailed(_ entry: Int, isTaken: Bool) {
         guard case .entering(entry, let tryTicket) = node else { return }
         node = .none
-        guard isTaken, let tryTicket else { return actions.append(.fail(line.removeAll(), node: entry)) }
-        if let (waiter, _) = line.remove(tryTicket) { actions.append(.fail([waiter], node: entry)) }
-        if !line.isEmpty { enterQueue(tryTicket: nil) }
+        guard isTaken, let tryTicket else { return actions.append(.fail(waiters.removeAll(), node: entry)) }
+        if let (waiter, _) = waiters.remove(tryTicket) { actions.append(.fail([waiter], node: entry)) }
+        if !waiters.isEmpty { enterQueue(tryTicket: nil) }
     }
 
     mutating func lost(_ entry: Int, _ reason: LossReason) {
         guard case .held(entry, _) = node else { return }
-        if rules.grantsAfterLoss { return }
+        if injectedBugs.grantsAfterLoss { return }
         node = .none
         wakesAt = nil
         if let holder {
@@ -138,10 +139,10 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
             lostTurns.insert(holder)
             actions.append(.lose(holder, reason))
         } else {
-            actions.append(.giveBack(node: entry))
+            actions.append(.release(node: entry))
         }
         holder = nil
-        if !line.isEmpty { enterQueue(tryTicket: tryTicket.take()) }
+        if !waiters.isEmpty { enterQueue(tryTicket: tryTicket.take()) }
     }
 
     /// Handles a revocation request by releasing the znode after the current turn.
@@ -154,14 +155,14 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     // MARK: Other contenders
 
     /// Records that the queue contains no other contender, and that a watch will report new ones.
-    mutating func sawNobody(_ entry: Int) {
+    mutating func foundNoContenders(_ entry: Int) {
         guard case .held(entry, _) = node, contention == .unknown else { return }
         contention = .none
         advance()
     }
 
     /// Records that the queue contains, or may contain, another contender.
-    mutating func sawOthers(_ entry: Int) {
+    mutating func foundContenders(_ entry: Int) {
         guard case .held(entry, _) = node else { return }
         switch contention {
         case .unknown: contention = .some(counted: Int(lastTurn - beforeFirstTurn))
@@ -175,15 +176,15 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
 
     /// Records that the listing failed, so other contenders may exist. If a task wants the lock only if it is
     /// available, it tries again with a new znode.
-    mutating func lookFailed(_ entry: Int) {
+    mutating func listingFailed(_ entry: Int) {
         guard let ticket = tryTicket, case .held(entry, _) = node, contention == .unknown else {
-            return sawOthers(entry)
+            return foundContenders(entry)
         }
         tryTicket = nil
         node = .none
         wakesAt = nil
         // Release first, so that the new znode does not find the old one ahead of it.
-        actions.append(.giveBack(node: entry))
+        actions.append(.release(node: entry))
         enterQueue(tryTicket: ticket)
     }
 
@@ -194,20 +195,22 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         guard !isRevoked, lastTurn < .max else { return false }
         switch contention {
         case .unknown, .none: return true
-        case .expected(let counted), .some(let counted): return counted < maxConsecutive || rules.ignoresBound
+        case .expected(let counted), .some(let counted):
+            return counted < maxConsecutive || injectedBugs.ignoresMaxConsecutive
         }
     }
 
     /// Whether the queue must be listed before the next turn, because other contenders may already have waited for the
     /// maximum number of turns.
     private var mustListFirst: Bool {
-        contention == .unknown && Int(lastTurn - beforeFirstTurn) >= maxConsecutive && !rules.ignoresBound
+        contention == .unknown && Int(lastTurn - beforeFirstTurn) >= maxConsecutive
+            && !injectedBugs.ignoresMaxConsecutive
     }
 
     /// Whether only the servers can say if the lock is available. This is the case when the process has no znode, or
     /// may not use its znode until the queue has been listed.
     private var mayBeFree: Bool {
-        guard holder == nil, line.isEmpty else { return false }
+        guard holder == nil, waiters.isEmpty else { return false }
         return switch node {
         case .none: true
         case .entering: false
@@ -219,7 +222,7 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     private var localAhead: Int { holder == nil ? 0 : 1 }
 
     private var keepsIdleNode: Bool {
-        if case .some = contention, !rules.lingersOn { return false }
+        if case .some = contention, !injectedBugs.lingersDespiteContenders { return false }
         return linger > .zero
     }
 
@@ -227,16 +230,16 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
     /// progress.
     private mutating func advance() {
         guard case .held(let entry, let czxid) = node, holder == nil else { return }
-        guard mayBeginTurn, !line.isEmpty || keepsIdleNode else { return releaseNode() }
-        if line.isEmpty { return }
+        guard mayBeginTurn, !waiters.isEmpty || keepsIdleNode else { return releaseNode() }
+        if waiters.isEmpty { return }
         if mustListFirst { return requestListing() }
-        guard let waiter = line.popFirst() else { return }
+        guard let waiter = waiters.popFirst() else { return }
         tryTicket = nil
         actions.append(.grant(waiter, begin(entry, czxid)))
     }
 
     private mutating func begin(_ entry: Int, _ czxid: Int64) -> Turn {
-        if !rules.keepsTurn || lastTurn == 0 { lastTurn += 1 }
+        if !injectedBugs.reusesFencingToken || lastTurn == 0 { lastTurn += 1 }
         switch contention {
         case .unknown, .none: break
         case .expected(let counted): contention = .expected(counted: counted + 1)
@@ -245,19 +248,19 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         let turn = Turn(node: entry, token: FencingToken(rawValue: czxid, turn: lastTurn))
         holder = turn
         // Most locks are acquired only once, so list the queue only when there is a second turn.
-        if contention == .unknown, !line.isEmpty || lastTurn - beforeFirstTurn > 1 { requestListing() }
+        if contention == .unknown, !waiters.isEmpty || lastTurn - beforeFirstTurn > 1 { requestListing() }
         return turn
     }
 
     private mutating func requestListing() {
         guard case .held(let entry, _) = node, !hasRequestedListing else { return }
         hasRequestedListing = true
-        actions.append(.look(node: entry))
+        actions.append(.listQueue(node: entry))
     }
 
     /// If no local task holds the lock or is waiting for it, keeps the znode for the linger time or releases it.
     private mutating func lingerIfIdle(at now: Duration) {
-        guard case .held = node, holder == nil, line.isEmpty else { return }
+        guard case .held = node, holder == nil, waiters.isEmpty else { return }
         guard mayBeginTurn, keepsIdleNode else { return releaseNode() }
         idleSince = now
         requestListing()
@@ -273,13 +276,13 @@ struct TurnMachine<Waiter: Sendable>: Sendable {
         guard case .held(let entry, _) = node else { return }
         node = .none
         wakesAt = nil
-        if let tryTicket = tryTicket.take(), let (waiter, _) = line.remove(tryTicket) {
-            actions.append(.refuse(waiter))
+        if let tryTicket = tryTicket.take(), let (waiter, _) = waiters.remove(tryTicket) {
+            actions.append(.reject(waiter))
         }
         // Create the new znode before deleting the old one. A process that needs the lock continuously then stays in
         // the queue, where other processes can see it.
-        if !line.isEmpty, !rules.forgetsWaiters { enterQueue(tryTicket: nil) }
-        actions.append(.giveBack(node: entry))
+        if !waiters.isEmpty, !injectedBugs.strandsWaiters { enterQueue(tryTicket: nil) }
+        actions.append(.release(node: entry))
     }
 
     private mutating func enterQueue(tryTicket: UInt64?) {
@@ -299,18 +302,18 @@ extension TurnMachine {
     }
 
     /// The result of requesting a turn.
-    enum Answer: Hashable, Sendable {
+    enum TurnResponse: Hashable, Sendable {
         case taken(Turn)
         /// The task must wait, and can use `ticket` to stop waiting. `ahead` is the number of local tasks ahead of it,
         /// including the holder.
         case waits(ticket: UInt64, ahead: Int)
         /// The task would have to wait but is not allowed to. `ahead` is the number of local tasks ahead of it,
         /// including the holder.
-        case refused(ahead: Int)
+        case rejected(ahead: Int)
     }
 
     /// The result of removing a waiting task.
-    enum Leave: Sendable {
+    enum LeaveResult: Sendable {
         /// The task was removed. `ahead` is the number of local tasks that were ahead of it, including the holder.
         case left(Waiter, ahead: Int)
         /// The task was the last waiter. It is notified once the process has left the ZooKeeper queue.
@@ -327,13 +330,13 @@ extension TurnMachine {
         case enter(node: Int, onlyIfAvailable: Bool)
         /// Leave the queue, and then notify this waiter.
         case withdraw(node: Int, Waiter)
-        case giveBack(node: Int)
+        case release(node: Int)
         /// Notify these waiters that the queue entry they were waiting for has failed.
         case fail([Waiter], node: Int)
         /// Notify this waiter, which wanted the lock only if it was available, that another contender wants it.
-        case refuse(Waiter)
+        case reject(Waiter)
         /// List the queue to check for other contenders, and watch for new ones.
-        case look(node: Int)
+        case listQueue(node: Int)
         /// Call ``woken(at:)`` at this time.
         case wake(at: Duration)
     }

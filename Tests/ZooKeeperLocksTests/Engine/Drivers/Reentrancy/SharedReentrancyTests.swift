@@ -6,7 +6,7 @@ import ZooKeeperLocks
 import ZooKeeperTestKit
 
 /// Reentrancy of the recipes that allow several holders: read-write locks and semaphores.
-@Suite(.light) struct SharedReentrancyTests {
+@Suite(.lightweight) struct SharedReentrancyTests {
     private static let options: DistributedLock.Options = {
         var options = DistributedLock.Options()
         options.isReentrant = true
@@ -98,7 +98,7 @@ import ZooKeeperTestKit
                 }
                 #expect(outer.isHeld)
             }
-            try await expectNobodyLeft(at: exports.path, client)
+            try await expectNoChildren(at: exports.path, client)
         }
     }
 
@@ -141,7 +141,7 @@ import ZooKeeperTestKit
                 // A contender whose permits can be granted alongside this task's does not cause a deadlock.
                 let small = try await client.semaphore("/exports", permits: 3).acquire()
                 let large = Task { try await client.semaphore("/exports", permits: 3).acquire(permits: 3) }
-                try await untilChildren(of: exports.path, client, count: 3)
+                try await waitForChildren(of: exports.path, client, count: 3)
                 let error = await #expect(throws: LockError.self) { try await exports.withPermits(2) { _ in } }
                 guard case .wouldDeadlock(exports.path, let detail) = error else {
                     Issue.record("\(error as Any)")
@@ -150,13 +150,13 @@ import ZooKeeperTestKit
                 #expect(detail.contains("holds 1 of 3 permits requested 2 more"), "\(detail)")
                 // With a timeout the wait is allowed, because it is bounded and the other waiter may leave first.
                 let waiter = Task { try await exports.withPermits(2, timeout: .seconds(20)) { _ in } }
-                try await untilChildren(of: exports.path, client, count: 4)
+                try await waitForChildren(of: exports.path, client, count: 4)
                 large.cancel()
                 _ = try? await large.value
                 await small.release()
                 try await waiter.value
             }
-            try await expectNobodyLeft(at: exports.path, client)
+            try await expectNoChildren(at: exports.path, client)
         }
     }
 
@@ -192,7 +192,7 @@ import ZooKeeperTestKit
                 return
             }
             #expect(detail.contains("a task that holds 5"), "\(detail)")
-            try await expectNobodyLeft(at: exports.path, client)
+            try await expectNoChildren(at: exports.path, client)
         }
     }
 
@@ -261,7 +261,7 @@ import ZooKeeperTestKit
                 await #expect(throws: LockError.self) { try await table.writeLock.withLock { _ in } }
                 try await table.readLock.withLock { #expect($0.fencingToken == writer.fencingToken) }
             }
-            try await expectNobodyLeft(at: table.path, client)
+            try await expectNoChildren(at: table.path, client)
         }
     }
 
@@ -271,7 +271,7 @@ import ZooKeeperTestKit
             let table = try client.readWriteLock("/table", options: Self.options)
             try await table.readLock.withLock { outer in
                 let writer = Task.detached { try await client.readWriteLock("/table").writeLock.acquire() }
-                try await untilChildren(of: table.path, client, count: 2)
+                try await waitForChildren(of: table.path, client, count: 2)
                 try await table.readLock.withLock { #expect($0.fencingToken == outer.fencingToken) }
                 writer.cancel()
                 _ = await writer.result
@@ -286,7 +286,7 @@ import ZooKeeperTestKit
             try await table.readLock.withLock { outer in
                 try await table.readLock.withLock { #expect($0.fencingToken > outer.fencingToken) }
                 let writer = Task.detached { try await table.writeLock.acquire() }
-                try await untilChildren(of: table.path, client, count: 2)
+                try await waitForChildren(of: table.path, client, count: 2)
                 #expect(try await table.readLock.withLockIfAvailable { _ in } == nil)
                 writer.cancel()
                 _ = await writer.result

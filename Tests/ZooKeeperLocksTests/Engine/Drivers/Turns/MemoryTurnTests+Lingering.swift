@@ -23,7 +23,7 @@ extension MemoryTurnTests {
                 #expect(try await lock.tryAcquire() == nil)
                 await lease.release()
             }
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -33,7 +33,7 @@ extension MemoryTurnTests {
             let start = ContinuousClock.now
             try await lock.withLock { _ in }
             #expect(try await client.children(lock.path).count == 1)
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
             #expect(ContinuousClock.now - start >= .seconds(2))
         }
     }

@@ -71,14 +71,14 @@ extension MemoryTurnTests {
                 #expect(outcomes["done"] ?? 0 > 50, "\(outcomes)")
                 #expect(Set(tokens.all).count == tokens.all.count)
                 if !withFaults { #expect(zip(tokens.all, tokens.all.dropFirst()).allSatisfy { $0 < $1 }) }
-                try await untilChildren(of: NodePath("/lock"), first, count: 0)
+                try await waitForChildren(of: NodePath("/lock"), first, count: 0)
                 // Skip this check with faults: an expired session may not have been replaced yet, and a contender that
                 // lost a response checks the queue again later.
                 for client in [first, second] where !withFaults {
                     let session = try #require(client.keeper.currentSession)
                     // The client unregisters the last znode shortly after the server deletes it.
                     try await within(.seconds(20)) {
-                        while session.core.withLock({ $0.lease.provenNodes.count > 0 || $0.observers.count > 1 }) {
+                        while session.core.withLock({ $0.lease.monitoredNodes.count > 0 || $0.observers.count > 1 }) {
                             try Task.checkCancellation()
                             await Task.yield()
                         }

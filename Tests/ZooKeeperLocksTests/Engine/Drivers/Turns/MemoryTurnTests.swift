@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 @testable import ZooKeeper
 
 /// Turns within a process, on an in-memory ensemble. These tests run all production code except for the C client.
-@Suite(.light) struct MemoryTurnTests {
+@Suite(.lightweight) struct MemoryTurnTests {
     func options(
         _ maxConsecutive: Int, linger: Duration = .zero, reentrant: Bool = false, maximumHold: Duration? = nil
     ) -> DistributedLock.Options {
@@ -53,7 +53,7 @@ import ZooKeeperTestKit
             #expect(Set(tokens.all.map(\.rawValue)).count == 1)
             #expect(!first.isHeld)
             #expect(throws: LockError.released(lock.path)) { try first.checkHeld() }
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -69,7 +69,7 @@ import ZooKeeperTestKit
                 #expect(try await within(.seconds(20)) { await position.valueUnlessCancelled() } == number)
             }
             await held.release()
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
             await other.close()
         }
     }
@@ -136,7 +136,7 @@ import ZooKeeperTestKit
                         }
                     }
                 }
-                try await untilChildren(of: gate.path, admin, count: 4)
+                try await waitForChildren(of: gate.path, admin, count: 4)
                 await gate.release()
                 try await group.waitForAll()
             }
@@ -176,7 +176,7 @@ import ZooKeeperTestKit
                 }
                 #expect(try await client.children(lock.path).count == 1)
                 let tasks = (0..<10).map { _ in Task { try await lock.acquire() } }
-                try await untilChildren(of: lock, count: 2)
+                try await waitForChildren(of: lock, count: 2)
                 for task in tasks { task.cancel() }
                 for task in tasks {
                     await #expect(throws: LockError.cancelled(lock.path)) { try await task.value }
@@ -231,7 +231,7 @@ import ZooKeeperTestKit
             while tokens.all.count < 6, !Task.isCancelled { await Task.yield() }
             #expect(order.all == Array(0..<5))
             #expect(zip(tokens.all, tokens.all.dropFirst()).allSatisfy { $0 < $1 })
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -288,7 +288,7 @@ import ZooKeeperTestKit
             await lease.release()
             #expect(next.isHeld)
             await next.release()
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -303,7 +303,7 @@ import ZooKeeperTestKit
                 #expect(outer.isHeld)
                 try await outer.proveHeld()
             }
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 
@@ -359,7 +359,7 @@ import ZooKeeperTestKit
             let lock = try client.lock("/lock", options: options(10))
             do { _ = try await lock.acquire() }
             try await lock.withLock(timeout: .seconds(10)) { _ in }
-            try await untilChildren(of: lock, count: 0)
+            try await waitForChildren(of: lock, count: 0)
         }
     }
 

@@ -7,7 +7,7 @@ import ZooKeeperTestKit
 
 /// The tasks of a process still take turns if each creates its own lock value and discards it after use, as a request
 /// handler does.
-@Suite(.light) struct ShortLivedLockTests {
+@Suite(.lightweight) struct ShortLivedLockTests {
     private func options(linger: Duration) -> DistributedLock.Options {
         var options = DistributedLock.Options()
         options.fairness = .perProcess(maxConsecutive: 1000, linger: linger)
@@ -75,7 +75,7 @@ import ZooKeeperTestKit
             }
             while ProcessTurns.count(of: client) > 0 { try await Task.sleep(for: .milliseconds(5)) }
             for number in [0, 99] {
-                try await untilChildren(of: NodePath("/locks/\(number)"), client, count: 0)
+                try await waitForChildren(of: NodePath("/locks/\(number)"), client, count: 0)
             }
         }
     }

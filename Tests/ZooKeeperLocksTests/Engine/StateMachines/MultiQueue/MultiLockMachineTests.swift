@@ -24,7 +24,7 @@ import ZooKeeper
             let names: [String] = (ahead.contains(queue) ? [Harness.other(1)] : []) + [Harness.name(sequence)]
             _ = machine.handle(.listed(step: 1, queue: queue, .success(QueueListing(names))))
         }
-        let actions = machine.handle(.identified(step: 2, .success((Self.czxid, true))))
+        let actions = machine.handle(.czxidRead(step: 2, .success((Self.czxid, true))))
         return (machine, actions)
     }
 
@@ -43,8 +43,8 @@ import ZooKeeper
         let names = [Harness.name(5), Harness.name(9)]
         #expect(machine.handle(.created(.success(.init(names: names)))) == [])
         let requests = machine.handle(.listed(step: 1, queue: 1, .success([Harness.name(9)])))
-        #expect(requests == [.identify(Node(queue: 0, name: names[0]), step: 2)])
-        let actions = machine.handle(.identified(step: 2, .success((Self.czxid, true))))
+        #expect(requests == [.readCzxid(Node(queue: 0, name: names[0]), step: 2)])
+        let actions = machine.handle(.czxidRead(step: 2, .success((Self.czxid, true))))
         #expect(actions.last == .grant(nodes([5, 9]), czxid: Self.czxid))
         #expect(machine.isHeld)
     }
@@ -77,12 +77,13 @@ import ZooKeeper
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
         _ = machine.handle(.inQueue(1, .watched(Harness.name(9), .success(()))))
         let requests = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)), leaseIsValid: false)
-        #expect(requests.last == .prove(nodes([5, 9]), step: 3))
+        #expect(requests.last == .verify(nodes([5, 9]), step: 3))
         #expect(
-            machine.handle(.proved(step: 3, .success(())), leaseIsValid: false).last == .pause(.untilNextProof, step: 4)
+            machine.handle(.verified(step: 3, .success(())), leaseIsValid: false).last
+                == .pause(.untilNextQuorumWrite, step: 4)
         )
-        #expect(machine.handle(.paused(step: 4)) == [.prove(nodes([5, 9]), step: 5)])
-        #expect(machine.handle(.proved(step: 5, .success(()))).last == .grant(nodes([5, 9]), czxid: Self.czxid))
+        #expect(machine.handle(.paused(step: 4)) == [.verify(nodes([5, 9]), step: 5)])
+        #expect(machine.handle(.verified(step: 5, .success(()))).last == .grant(nodes([5, 9]), czxid: Self.czxid))
     }
 
     /// A contender that reached the head of a queue before the connection was lost does not know whether its znode
@@ -94,7 +95,7 @@ import ZooKeeper
         _ = machine.handle(.inQueue(0, .watched(Harness.other(1), .success(()))))
         _ = machine.handle(.inQueue(0, .watched(Harness.name(5), .success(()))))
         let requests = machine.handle(.inQueue(0, .changed(Harness.other(1), .deleted)))
-        #expect(requests.last == .prove(nodes([5, 9]), step: 3))
+        #expect(requests.last == .verify(nodes([5, 9]), step: 3))
     }
 
     @Test func missingParentCausesAllParentsToBeCreated() {
@@ -102,10 +103,12 @@ import ZooKeeper
         _ = machine.handle(.created(.failure(RequestFailure(.noNode, failedOperation: 0))))
         _ = machine.handle(.listed(step: 1, queue: 0, .failure(RequestFailure(.noNode))))
         let actions = machine.handle(.listed(step: 1, queue: 1, .success([])))
-        #expect(actions == [.makeParents(step: 2)])
-        #expect(machine.handle(.parentMade(step: 2, queue: 1, .success(()))) == [])
+        #expect(actions == [.createParents(step: 2)])
+        #expect(machine.handle(.parentCreated(step: 2, queue: 1, .success(()))) == [])
         #expect(
-            machine.handle(.parentMade(step: 2, queue: 0, .success(()))) == [.create(uuid: Self.uuid), .list(step: 3)])
+            machine.handle(.parentCreated(step: 2, queue: 0, .success(()))) == [
+                .create(uuid: Self.uuid), .list(step: 3),
+            ])
     }
 
     /// The parents were never created, so these attempts must not count towards the limit.
@@ -115,7 +118,7 @@ import ZooKeeper
             _ = machine.handle(.created(.failure(RequestFailure(.noNode, failedOperation: 0))))
             _ = machine.handle(.listed(step: machine.step, queue: 0, .failure(RequestFailure(.noNode))))
             let actions = machine.handle(.listed(step: machine.step, queue: 1, .success([])))
-            #expect(actions == [.makeParents(step: machine.step)])
+            #expect(actions == [.createParents(step: machine.step)])
             #expect(machine.handle(.sessionEnded(.sessionExpired)) == [.awaitSession])
             _ = machine.handle(.enter(uuid: Self.uuid, isConnected: true))
         }
@@ -127,7 +130,7 @@ import ZooKeeper
         _ = machine.handle(.created(.failure(failure)))
         _ = machine.handle(.listed(step: 1, queue: 0, .success([])))
         let actions = machine.handle(.listed(step: 1, queue: 1, .success([])))
-        #expect(actions == [.depart(.failed(failure, operation: "create"), queue: 1, nil), .end])
+        #expect(actions == [.reportExit(.failed(failure, operation: "create"), queue: 1, nil), .end])
     }
 
     // MARK: Lost responses
@@ -148,8 +151,8 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1), Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9)])))
-        #expect(actions == [.identify(Node(queue: 0, name: Harness.name(5)), step: 3)])
-        let placed = machine.handle(.identified(step: 3, .success((Self.czxid, true))))
+        #expect(actions == [.readCzxid(Node(queue: 0, name: Harness.name(5)), step: 3)])
+        let placed = machine.handle(.czxidRead(step: 3, .success((Self.czxid, true))))
         #expect(placed.contains { if case .inQueue(0, .watch) = $0 { true } else { false } })
         #expect(machine.heads == [1])
     }
@@ -183,13 +186,13 @@ import ZooKeeper
         #expect(machine.handle(.giveUp(.cancelled)) == [])
         _ = machine.handle(.listed(step: 2, queue: 0, .success([])))
         #expect(
-            machine.handle(.listed(step: 2, queue: 1, .success([]))) == [.pause(.untilStragglersAreGone, step: 3)])
+            machine.handle(.listed(step: 2, queue: 1, .success([]))) == [.pause(.untilStaleRequestsExpire, step: 3)])
         #expect(machine.handle(.paused(step: 3)) == [.flush(step: 4), .list(step: 4)])
         _ = machine.handle(.flushed(step: 4, .success(())))
         _ = machine.handle(.listed(step: 4, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 4, queue: 1, .success([Harness.name(9)])))
         #expect(actions == [.removeAll(nodes([5, 9]), recording: [])])
-        #expect(machine.handle(.removedAll(.success(()))) == [.depart(.cancelled, queue: nil, nil), .end])
+        #expect(machine.handle(.removedAll(.success(()))) == [.reportExit(.cancelled, queue: nil, nil), .end])
     }
 
     // MARK: Lost positions
@@ -213,13 +216,14 @@ import ZooKeeper
 
     /// A queue machine that is part of a multi-lock cannot re-enter by itself, so it neither lists nor watches.
     @Test func queueMachineOfMultiLockNeverReenters() {
-        var machine = QueueMachine(onlyIfAvailable: false, isPlaced: true)
+        var machine = QueueMachine(onlyIfAvailable: false, isPartOfMultiLock: true)
         let names = [Harness.other(1), Harness.name(5)]
-        _ = machine.handle(.placed(Harness.own(5), uuid: Self.uuid, isConnected: true, .success(QueueListing(names))))
+        _ = machine.handle(
+            .nodeAssigned(Harness.own(5), uuid: Self.uuid, isConnected: true, .success(QueueListing(names))))
         _ = machine.handle(.watched(Harness.name(5), .success(())))
-        #expect(machine.handle(.changed(Harness.name(5), .deleted)) == [.displaced])
+        #expect(machine.handle(.changed(Harness.name(5), .deleted)) == [.positionLost])
         #expect(machine.isEnded)
-        for event in [QueueMachine.Event.connected, .paused(step: machine.step), .nodeGone(Harness.name(5))] {
+        for event in [QueueMachine.Event.connected, .paused(step: machine.step), .nodeMissing(Harness.name(5))] {
             #expect(machine.handle(event) == [])
         }
     }
@@ -240,7 +244,7 @@ import ZooKeeper
         #expect(individualDeletes == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
         _ = machine.handle(.removed(nodes([5, 9])[0], .failure(RequestFailure(.noNode))))
         let end = machine.handle(.removed(nodes([5, 9])[1], .success(())))
-        #expect(end == [.depart(.released, queue: nil, nil), .end])
+        #expect(end == [.reportExit(.released, queue: nil, nil), .end])
     }
 
     // MARK: Leaving
@@ -251,7 +255,7 @@ import ZooKeeper
             Machine.Action.inQueue($0.queue, .yield(.init(name: $0.name, czxid: Self.czxid)))
         }
         #expect(machine.handle(.release) == yields + [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
-        #expect(machine.handle(.suspended) == [.depart(.released, queue: nil, nil)])
+        #expect(machine.handle(.suspended) == [.reportExit(.released, queue: nil, nil)])
         #expect(machine.handle(.removedAll(.failure(Harness.unknown))).count == 1)
         #expect(machine.handle(.connected) == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
         _ = machine.handle(.removed(nodes([5, 9])[0], .failure(RequestFailure(.noNode))))
@@ -262,7 +266,7 @@ import ZooKeeper
         let (machine, actions) = placed(ahead: [1], onlyIfAvailable: true)
         #expect(actions.contains(.removeAll(nodes([5, 9]), recording: [], first: [0])))
         #expect(!actions.contains(where: isGrant))
-        #expect(machine.departure == .unavailable && machine.culprit == 1)
+        #expect(machine.exitReason == .unavailable && machine.exitQueue == 1)
     }
 
     @Test func timeoutReportsBlockingQueue() {
@@ -270,7 +274,7 @@ import ZooKeeper
         _ = machine.handle(.giveUp(.timedOut))
         let actions = machine.handle(.removedAll(.success(())))
         #expect(
-            actions == [.depart(.timedOut, queue: 1, QueueView.Ahead(count: 1, head: Harness.other(1))), .end])
+            actions == [.reportExit(.timedOut, queue: 1, QueueView.Ahead(count: 1, head: Harness.other(1))), .end])
     }
 
     // MARK: Stripes
@@ -280,12 +284,12 @@ import ZooKeeper
         for found in [StripeLayout(count: 32), StripeLayout(count: 64, hash: "crc-32"), nil] {
             var machine = Machine(count: 1, onlyIfAvailable: false, layout: layout)
             let actions = machine.handle(.enter(uuid: Self.uuid, isConnected: true))
-            #expect(actions == [.create(uuid: Self.uuid), .look(step: 1), .list(step: 1)])
+            #expect(actions == [.create(uuid: Self.uuid), .readLayout(step: 1), .list(step: 1)])
             _ = machine.handle(.created(.success(.init(names: [Harness.name(5)], czxid: 7))))
             _ = machine.handle(.listed(step: 1, queue: 0, .success([Harness.name(5)])))
             #expect(
-                machine.handle(.looked(step: 1, .success(found))) == [.removeAll(nodes([5]), recording: [])])
-            #expect(machine.departure == .stripesDisagree(expected: layout, found: found))
+                machine.handle(.layoutRead(step: 1, .success(found))) == [.removeAll(nodes([5]), recording: [])])
+            #expect(machine.exitReason == .stripeLayoutMismatch(expected: layout, found: found))
         }
     }
 }

@@ -29,7 +29,7 @@ import ZooKeeper
         var harness = Harness.waiting()
         harness.send(.sessionEnded(.sessionExpired))
         harness.send(.sessionEnded(.closed))
-        #expect(harness.departures == [.failed(RequestFailure(.closed), operation: "acquire")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.closed), operation: "acquire")])
         #expect(harness.isEnded)
     }
 
@@ -40,13 +40,13 @@ import ZooKeeper
         entering.enter()
         entering.create(.failure(RequestFailure(code, wasNeverSent: true)))
         entering.list(.failure(RequestFailure(code, wasNeverSent: true)))
-        #expect(entering.departures.isEmpty)
+        #expect(entering.exitReasons.isEmpty)
         var waiting = Harness.waiting()
         waiting.send(.suspended)
         waiting.send(.connected)
         waiting.send(.changed(Harness.other(1), .deleted))
         waiting.list(.failure(RequestFailure(code, wasNeverSent: true)))
-        #expect(waiting.departures.isEmpty)
+        #expect(waiting.exitReasons.isEmpty)
         #expect(waiting.send(.sessionEnded(.sessionExpired)) == [.awaitSession])
     }
 
@@ -56,7 +56,7 @@ import ZooKeeper
         harness.create(.success(Harness.own(7)))
         let actions = harness.list(.success([Harness.other(9), Harness.other(3), Harness.name(7), Harness.other(5)]))
         #expect(actions.contains(.watch(Harness.other(5))))
-        guard case .tellPosition(_, let view) = actions.first else {
+        guard case .notifyPosition(_, let view) = actions.first else {
             return #expect(Bool(false), "expected a position notification, but got \(actions)")
         }
         #expect(view.ahead == 2)
@@ -75,9 +75,9 @@ import ZooKeeper
         var harness = Harness()
         harness.enter()
         harness.create(.failure(RequestFailure(.noNode)))
-        #expect(harness.list(.failure(RequestFailure(.noNode))) == [.makeParents(step: 2)])
+        #expect(harness.list(.failure(RequestFailure(.noNode))) == [.createParents(step: 2)])
         #expect(
-            harness.send(.parentsMade(step: 2, .success(())))
+            harness.send(.parentsCreated(step: 2, .success(())))
                 == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 3)])
     }
 
@@ -85,12 +85,12 @@ import ZooKeeper
         var harness = Harness()
         harness.enter()
         for _ in 0...QueueMachine.maximumParentAttempts {
-            #expect(harness.departures.isEmpty)
+            #expect(harness.exitReasons.isEmpty)
             harness.create(.failure(RequestFailure(.noNode)))
             harness.list(.failure(RequestFailure(.noNode)))
-            harness.send(.parentsMade(step: harness.machine.step, .success(())))
+            harness.send(.parentsCreated(step: harness.machine.step, .success(())))
         }
-        #expect(harness.departures == [.failed(RequestFailure(.noNode), operation: "create")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.noNode), operation: "create")])
         #expect(harness.isEnded)
     }
 
@@ -103,7 +103,7 @@ import ZooKeeper
             harness.list(.failure(RequestFailure(.noNode)))
             #expect(harness.send(.sessionEnded(.sessionExpired)) == [.awaitSession])
         }
-        #expect(harness.departures.isEmpty)
+        #expect(harness.exitReasons.isEmpty)
     }
 
     @Test(arguments: [
@@ -142,7 +142,7 @@ import ZooKeeper
         harness.create(.success(Harness.own(5)))
         #expect(harness.list(.failure(RequestFailure(.notAuthorized))) == [.delete(Harness.name(5), recording: false)])
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.failed(RequestFailure(.notAuthorized), operation: "children")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.notAuthorized), operation: "children")])
         #expect(harness.isEnded)
     }
 
@@ -160,7 +160,7 @@ import ZooKeeper
         harness.enter()
         harness.create(.failure(RequestFailure(.notAuthorized)))
         harness.list(.success([]))
-        #expect(harness.departures == [.failed(RequestFailure(.notAuthorized), operation: "create")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.notAuthorized), operation: "create")])
         #expect(harness.isEnded)
     }
 
@@ -173,7 +173,7 @@ import ZooKeeper
                 .delete(Harness.name(.max), recording: false)
             ])
         harness.send(.deleted(name: Harness.name(.max), .success(())))
-        guard case .failed(let failure, _) = harness.departures.first else { return #expect(Bool(false)) }
+        guard case .failed(let failure, _) = harness.exitReasons.first else { return #expect(Bool(false)) }
         #expect(failure.code == .sequenceExhausted)
         #expect(!harness.isGranted)
     }
@@ -184,13 +184,13 @@ import ZooKeeper
         let uuid = "99999999-1111-2222-3333-444455556666"
         let actions = harness.send(.enter(uuid: uuid, isConnected: true))
         #expect(actions.first == .create(prefix: "_c_\(uuid)-lock-"))
-        #expect(harness.departures.isEmpty)
+        #expect(harness.exitReasons.isEmpty)
     }
 
     @Test func closingClientFailsWaiter() {
         var harness = Harness.waiting()
         harness.send(.sessionEnded(.closed))
-        #expect(harness.departures == [.failed(RequestFailure(.closed), operation: "acquire")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.closed), operation: "acquire")])
         #expect(harness.isEnded)
     }
 }

@@ -10,7 +10,7 @@ import ZooKeeper
 
     private func entered() -> Harness {
         var harness = Harness()
-        let actions = harness.send(.enter(uuid: Harness.uuid, isConnected: true, isVacant: true))
+        let actions = harness.send(.enter(uuid: Harness.uuid, isConnected: true, expectsEmptyQueue: true))
         #expect(actions == [create])
         return harness
     }
@@ -41,8 +41,8 @@ import ZooKeeper
     @Test func missingParentIsCreatedAndQueueIsListed() {
         var harness = entered()
         let missing = harness.send(.created(.failure(RequestFailure(.noNode))))
-        #expect(missing == [.makeParents(step: 2)])
-        let again = harness.send(.parentsMade(step: 2, .success(())))
+        #expect(missing == [.createParents(step: 2)])
+        let again = harness.send(.parentsCreated(step: 2, .success(())))
         #expect(again == [create, .list(step: 3)])
     }
 
@@ -60,7 +60,7 @@ import ZooKeeper
         let actions = harness.send(.created(.success(own), isFirst: isFirst))
         #expect(actions == [.delete(own.name, recording: false)])
         let ended = harness.send(.deleted(name: own.name, .success(())))
-        #expect(ended == [.depart(.cancelled, nil), .end])
+        #expect(ended == [.reportExit(.cancelled, nil), .end])
     }
 
     /// The listing is sent together with the delete request.
@@ -68,10 +68,10 @@ import ZooKeeper
         var harness = entered()
         harness.send(.giveUp(.timedOut))
         let actions = harness.send(.created(.success(own)))
-        #expect(actions == [.list(step: QueueMachine.lastLookStep), .delete(own.name, recording: false)])
-        harness.send(.listed(step: QueueMachine.lastLookStep, .success([Harness.other(4), own.name])))
+        #expect(actions == [.list(step: QueueMachine.refreshPositionStep), .delete(own.name, recording: false)])
+        harness.send(.listed(step: QueueMachine.refreshPositionStep, .success([Harness.other(4), own.name])))
         let ended = harness.send(.deleted(name: own.name, .success(())))
-        #expect(ended == [.depart(.timedOut, .init(count: 1, head: Harness.other(4))), .end])
+        #expect(ended == [.reportExit(.timedOut, .init(count: 1, head: Harness.other(4))), .end])
     }
 
     /// What was known about the queue in one session does not apply to the next.

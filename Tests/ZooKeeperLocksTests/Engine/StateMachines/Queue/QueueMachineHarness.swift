@@ -11,8 +11,8 @@ struct Harness {
     var actions: [QueueMachine.Action] = []
     static let uuid = "7f3c0a52-1111-2222-3333-444455556666"
 
-    init(onlyIfAvailable: Bool = false, injectedBugs: QueueRules = .sound) {
-        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, rules: injectedBugs)
+    init(onlyIfAvailable: Bool = false, injectedBugs: InjectedBugs = .none) {
+        machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, injectedBugs: injectedBugs)
     }
 
     static func name(_ sequence: Int32, uuid: String = uuid) -> String {
@@ -24,8 +24,8 @@ struct Harness {
 
     static func other(_ sequence: Int32) -> String { name(sequence, uuid: "00000000-0000-0000-0000-000000000000") }
 
-    static func own(_ sequence: Int32) -> QueueMachine.Own {
-        QueueMachine.Own(name: name(sequence), czxid: 1000 + Int64(sequence))
+    static func own(_ sequence: Int32) -> QueueMachine.OwnNode {
+        QueueMachine.OwnNode(name: name(sequence), czxid: 1000 + Int64(sequence))
     }
 
     static let unknown = RequestFailure(.connectionLost, outcomeIsUnknown: true)
@@ -51,7 +51,7 @@ struct Harness {
     }
 
     @discardableResult
-    mutating func create(_ result: Result<QueueMachine.Own, RequestFailure>) -> [QueueMachine.Action] {
+    mutating func create(_ result: Result<QueueMachine.OwnNode, RequestFailure>) -> [QueueMachine.Action] {
         send(.created(result))
     }
 
@@ -86,7 +86,7 @@ struct Harness {
 
     var isGranted: Bool { actions.contains { if case .grant = $0 { true } else { false } } }
     var isEnded: Bool { actions.last == .end && machine.isEnded }
-    var departures: [QueueMachine.Departure] {
-        actions.compactMap { if case .depart(let reason, _) = $0 { reason } else { nil } }
+    var exitReasons: [QueueMachine.ExitReason] {
+        actions.compactMap { if case .reportExit(let reason, _) = $0 { reason } else { nil } }
     }
 }

@@ -9,14 +9,14 @@ import ZooKeeper
         #expect(harness.send(.release) == [.yield(Harness.own(5)), .delete(Harness.name(5), recording: false)])
         #expect(
             harness.send(.deleted(name: Harness.name(5), .success(()))) == [
-                .depart(.released, harness.machine.lastLook), .end,
+                .reportExit(.released, harness.machine.lastKnownPosition), .end,
             ])
     }
 
     @Test func holderThatWaitedRecordsLastHeadUnlessParentIsForeign() {
         for (data, recording) in [(ParentData.ours(lastHead: nil), true), (.foreign, false)] {
             var harness = Harness.waiting()
-            harness.send(.looked(step: 1, .success(data)))
+            harness.send(.parentRead(step: 1, .success(data)))
             harness.send(.changed(Harness.other(1), .deleted))
             #expect(harness.send(.release).last == .delete(Harness.name(5), recording: recording))
         }
@@ -24,7 +24,7 @@ import ZooKeeper
 
     @Test func nodeIsDeletedEvenIfRecordingLastHeadIsDenied() {
         var harness = Harness.waiting()
-        harness.send(.looked(step: 1, .success(.ours(lastHead: nil))))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil))))
         harness.send(.changed(Harness.other(1), .deleted))
         harness.send(.release)
         let refused = RequestFailure(.notAuthorized, failedOperation: 1)
@@ -44,7 +44,7 @@ import ZooKeeper
     @Test func releaseWithUnknownOutcomeIsRetriedAfterReconnect() {
         var harness = Harness.held()
         harness.send(.release)
-        #expect(harness.send(.suspended) == [.depart(.released, harness.machine.lastLook)])
+        #expect(harness.send(.suspended) == [.reportExit(.released, harness.machine.lastKnownPosition)])
         #expect(
             harness.send(.deleted(name: Harness.name(5), .failure(Harness.unknown))) == [
                 .pause(.backOff(attempt: 1), step: 1)
@@ -61,7 +61,7 @@ import ZooKeeper
         #expect(
             harness.send(.release) == [
                 .yield(Harness.own(5)), .delete(Harness.name(5), recording: false),
-                .depart(.released, harness.machine.lastLook),
+                .reportExit(.released, harness.machine.lastKnownPosition),
             ])
     }
 
@@ -69,17 +69,17 @@ import ZooKeeper
         var harness = Harness.held()
         harness.send(.release)
         let actions = harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.notAuthorized))))
-        #expect(actions.first == .leaveBehind(Harness.name(5), RequestFailure(.notAuthorized)))
+        #expect(actions.first == .reportOrphan(Harness.name(5), RequestFailure(.notAuthorized)))
         #expect(harness.isEnded)
     }
 
-    @Test(arguments: [QueueMachine.Departure.timedOut, .cancelled])
-    func aWaiterThatGivesUpLeavesNoNode(reason: QueueMachine.Departure) {
+    @Test(arguments: [QueueMachine.ExitReason.timedOut, .cancelled])
+    func aWaiterThatGivesUpLeavesNoNode(reason: QueueMachine.ExitReason) {
         var harness = Harness.waiting()
         #expect(harness.send(.giveUp(reason)).last == .delete(Harness.name(5), recording: false))
-        #expect(harness.departures.isEmpty)
+        #expect(harness.exitReasons.isEmpty)
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [reason])
+        #expect(harness.exitReasons == [reason])
         #expect(harness.isEnded)
     }
 
@@ -112,7 +112,7 @@ import ZooKeeper
         #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5), recording: false)])
         harness.send(.listed(step: -1, .success([Harness.other(2), Harness.name(5)])))
         let actions = harness.send(.deleted(name: Harness.name(5), .success(())))
-        guard case .depart(.timedOut, let ahead) = actions.first else { return #expect(Bool(false), "\(actions)") }
+        guard case .reportExit(.timedOut, let ahead) = actions.first else { return #expect(Bool(false), "\(actions)") }
         #expect(ahead?.count == 1)
     }
 
@@ -127,7 +127,7 @@ import ZooKeeper
         #expect(harness.send(.giveUp(.timedOut)) == [.list(step: -1), .delete(Harness.name(5), recording: false)])
         harness.send(.listed(step: -1, .success([Harness.other(2), Harness.name(5)])))
         let actions = harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(actions.first == .depart(.timedOut, QueueView.Ahead(count: 1, head: Harness.other(2))))
+        #expect(actions.first == .reportExit(.timedOut, QueueView.Ahead(count: 1, head: Harness.other(2))))
     }
 
     @Test func cancellationDuringCreateWaitsForResponse() {
@@ -138,45 +138,45 @@ import ZooKeeper
         #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5), recording: false)])
         #expect(!harness.isGranted)
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
     }
 
     @Test func cancelledCallerIsResumedOnConnectionLoss() {
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
-        #expect(harness.send(.suspended).contains(.depart(.cancelled, harness.machine.lastLook)))
+        #expect(harness.send(.suspended).contains(.reportExit(.cancelled, harness.machine.lastKnownPosition)))
         harness.send(.deleted(name: Harness.name(5), .failure(Harness.unknown)))
         #expect(harness.send(.connected) == [.delete(Harness.name(5), recording: false)])
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
     }
 
     @Test func cleanupTimeoutResumesCallerWhileCleanupContinues() {
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
-        harness.send(.patienceEnded)
-        #expect(harness.departures == [.cancelled])
+        harness.send(.cleanupTimedOut)
+        #expect(harness.exitReasons == [.cancelled])
         #expect(!harness.machine.isEnded)
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
         #expect(harness.isEnded)
     }
 
     @Test func cleanupTimeoutIsIgnoredWhileHolding() {
         var harness = Harness.held()
-        #expect(harness.send(.patienceEnded) == [])
+        #expect(harness.send(.cleanupTimedOut) == [])
     }
 
     @Test func cancellationBeforeSessionEndsImmediately() {
         var harness = Harness()
         harness.send(.giveUp(.cancelled))
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
         #expect(harness.enter() == [.end])
     }
 
     @Test func timeoutAfterGrantIsIgnored() {
         var harness = Harness.held()
         #expect(harness.send(.giveUp(.timedOut)) == [])
-        #expect(harness.departures.isEmpty)
+        #expect(harness.exitReasons.isEmpty)
     }
 
     @Test func onlyIfAvailableLeavesRatherThanWait() {
@@ -187,7 +187,7 @@ import ZooKeeper
             harness.list(.success([Harness.other(1), Harness.name(5)])).last
                 == .delete(Harness.name(5), recording: false))
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.unavailable])
+        #expect(harness.exitReasons == [.unavailable])
         #expect(harness.isEnded)
     }
 
@@ -195,7 +195,7 @@ import ZooKeeper
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
         harness.send(.sessionEnded(.sessionExpired))
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
         #expect(harness.isEnded)
     }
 }

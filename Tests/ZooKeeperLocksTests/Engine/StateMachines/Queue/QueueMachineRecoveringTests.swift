@@ -25,7 +25,7 @@ import ZooKeeper
         harness.send(.flushed(step: 2, .success(())))
         #expect(harness.list(.success([Harness.name(5)])) == [.readNode(Harness.name(5), step: 3)])
         let actions = harness.send(.nodeRead(step: 3, node(77)))
-        #expect(actions.contains(.grant(QueueMachine.Own(name: Harness.name(5), czxid: 77))))
+        #expect(actions.contains(.grant(QueueMachine.OwnNode(name: Harness.name(5), czxid: 77))))
     }
 
     @Test func missingNodeIsCreatedAgainWithSameUUID() {
@@ -90,7 +90,7 @@ import ZooKeeper
         harness.send(.flushed(step: 2, .success(())))
         #expect(harness.list(.success([Harness.name(5)])) == [.delete(Harness.name(5), recording: false)])
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.cancelled])
+        #expect(harness.exitReasons == [.cancelled])
         #expect(harness.isEnded)
     }
 
@@ -98,7 +98,7 @@ import ZooKeeper
         var harness = recovering()
         harness.send(.giveUp(.cancelled))
         harness.send(.flushed(step: 2, .success(())))
-        #expect(harness.list(.success([])) == [.pause(.untilStragglersAreGone, step: 3)])
+        #expect(harness.list(.success([])) == [.pause(.untilStaleRequestsExpire, step: 3)])
         // Reconnecting does not shorten the pause.
         harness.send(.suspended)
         #expect(harness.send(.connected) == [])

@@ -11,7 +11,7 @@ import ZooKeeper
         harness.send(.watched(Harness.name(5), .success(())))
         #expect(
             harness.send(.changed(Harness.name(5), .dataChanged)) == [.watch(Harness.name(5))])
-        #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [.tellRevocation(request)])
+        #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [.notifyRevocation(request)])
         #expect(harness.send(.watched(Harness.name(5), .success(()))) == [])
     }
 
@@ -22,7 +22,7 @@ import ZooKeeper
         harness.send(.connected)
         #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [])
         let other = RevocationRequest(host: "ops", pid: 2)
-        #expect(harness.send(.revocationRequested(Harness.name(5), other)) == [.tellRevocation(other)])
+        #expect(harness.send(.revocationRequested(Harness.name(5), other)) == [.notifyRevocation(other)])
     }
 
     @Test func waiterIsNotifiedOfRevocationAfterGrant() {
@@ -30,7 +30,7 @@ import ZooKeeper
         #expect(harness.send(.revocationRequested(Harness.name(5), request)) == [])
         let actions = harness.send(.changed(Harness.other(1), .deleted))
         #expect(actions.first == .grant(Harness.own(5)))
-        #expect(actions.dropFirst().first == .tellRevocation(request))
+        #expect(actions.dropFirst().first == .notifyRevocation(request))
     }
 
     @Test func revocationOfDeletedNodeDoesNotApplyToNewNode() {
@@ -40,7 +40,7 @@ import ZooKeeper
         harness.create(.success(Harness.own(6)))
         harness.list(.success([Harness.name(6)]))
         #expect(harness.isGranted)
-        #expect(!harness.actions.contains(.tellRevocation(request)))
+        #expect(!harness.actions.contains(.notifyRevocation(request)))
     }
 
     @Test func revocationIsIgnoredAfterLockIsLost() {

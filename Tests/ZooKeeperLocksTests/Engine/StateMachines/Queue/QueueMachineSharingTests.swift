@@ -22,7 +22,7 @@ import ZooKeeper
         harness.create(.success(.init(name: own, czxid: 1005)))
         if let permits = policy.permits {
             let step = harness.machine.step
-            harness.send(.looked(step: step, .success(.ours(lastHead: nil, permits: permits))))
+            harness.send(.parentRead(step: step, .success(.ours(lastHead: nil, permits: permits))))
         }
         harness.list(.success(names + [own] + followedBy))
         return harness
@@ -38,14 +38,14 @@ import ZooKeeper
         harness.machine = QueueMachine(onlyIfAvailable: false, policy: policy)
         #expect(
             harness.enter().map { $0 } == [
-                .create(prefix: "_c_\(Harness.uuid)-permits-1-"), .look(step: 1), .list(step: 1),
+                .create(prefix: "_c_\(Harness.uuid)-permits-1-"), .readParent(step: 1), .list(step: 1),
             ])
         let own = name(5, single, isOwn: true)
         harness.create(.success(.init(name: own, czxid: 1005)))
-        harness.send(.looked(step: 1, .success(.ours(lastHead: nil, permits: 3))))
+        harness.send(.parentRead(step: 1, .success(.ours(lastHead: nil, permits: 3))))
         #expect(harness.list(.success([own])) == [.delete(own, recording: false)])
         harness.send(.deleted(name: own, .success(())))
-        #expect(harness.departures == [.disagrees(found: 3)])
+        #expect(harness.exitReasons == [.permitCountMismatch(found: 3)])
         #expect(!harness.isGranted)
     }
 
@@ -79,16 +79,16 @@ import ZooKeeper
 
     @Test func grantTouchesNodeOnlyIfThereAreFollowers() {
         let own = name(5, single, isOwn: true)
-        #expect(!entered(policy, behind: []).actions.contains(.poke(own)))
+        #expect(!entered(policy, behind: []).actions.contains(.touch(own)))
         var harness = entered(policy, behind: [], followedBy: [name(6, single)])
         #expect(harness.isGranted)
-        #expect(harness.actions.last == .poke(own))
+        #expect(harness.actions.last == .touch(own))
         // The touch is retried until it is acknowledged.
-        let pause = harness.send(.poked(own, .failure(Harness.unknown)))
+        let pause = harness.send(.touched(own, .failure(Harness.unknown)))
         #expect(pause == [.pause(.backOff(attempt: 1), step: 1)])
         harness.send(.suspended)
-        #expect(harness.send(.connected) == [.poke(own)])
-        #expect(harness.send(.poked(own, .success(()))) == [.watch(own)])
+        #expect(harness.send(.connected) == [.touch(own)])
+        #expect(harness.send(.touched(own, .success(()))) == [.watch(own)])
     }
 
     @Test func unauthorizedTouchIsReported() {
@@ -96,7 +96,7 @@ import ZooKeeper
         var harness = entered(policy, behind: [], followedBy: [name(6, single)])
         let denied = RequestFailure(.notAuthorized)
         #expect(
-            harness.send(.poked(own, .failure(denied))) == [.cannotPoke(own, denied), .watch(own)])
+            harness.send(.touched(own, .failure(denied))) == [.reportTouchFailure(own, denied), .watch(own)])
     }
 
     // MARK: Readers
@@ -138,16 +138,16 @@ import ZooKeeper
         #expect(harness.send(.downgrade) == [.replace(writer, with: reader)])
         // The deletion of the writer's znode does not lose the lock.
         #expect(harness.send(.changed(writer, .deleted)) == [])
-        #expect(harness.send(.nodeGone(writer)) == [])
-        let own = QueueMachine.Own(name: reader, czxid: 1005)
+        #expect(harness.send(.nodeMissing(writer)) == [])
+        let own = QueueMachine.OwnNode(name: reader, czxid: 1005)
         #expect(
             harness.send(.replaced(reader, .success(()))) == [
-                .tellDowngrade(.success(own)), .watch(reader),
+                .notifyDowngrade(.success(own)), .watch(reader),
             ])
-        #expect(harness.machine.provenNode == .init(own: own, isHeld: true))
+        #expect(harness.machine.heartbeatNode == .init(own: own, isHeld: true))
         // This result comes from a heartbeat that was sent before the downgrade's response arrived.
-        #expect(harness.send(.nodeGone(writer)) == [])
-        #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .end])
+        #expect(harness.send(.nodeMissing(writer)) == [])
+        #expect(harness.send(.nodeMissing(reader)) == [.lose(.nodeDeleted), .end])
     }
 
     @Test func downgradeIsRetriedAfterLostResponse() {
@@ -159,7 +159,7 @@ import ZooKeeper
         #expect(actions.contains(.replace(writer, with: reader)))
         // The first attempt had succeeded.
         harness.send(.replaced(reader, .failure(RequestFailure(.nodeExists))))
-        #expect(harness.actions.contains(.tellDowngrade(.success(.init(name: reader, czxid: 1005)))))
+        #expect(harness.actions.contains(.notifyDowngrade(.success(.init(name: reader, czxid: 1005)))))
     }
 
     /// The session stops checking a znode once it finds it missing, and it reports the end of its lease only for the
@@ -168,10 +168,10 @@ import ZooKeeper
         var harness = entered(.write, behind: [])
         harness.send(.downgrade)
         harness.send(.replaced(reader, .failure(Harness.unknown)))
-        #expect(harness.send(.nodeGone(writer)) == [])
-        #expect(harness.machine.provenNode == .init(own: .init(name: reader, czxid: 1005), isHeld: true))
+        #expect(harness.send(.nodeMissing(writer)) == [])
+        #expect(harness.machine.heartbeatNode == .init(own: .init(name: reader, czxid: 1005), isHeld: true))
         // Neither znode exists, so another client must have deleted one.
-        #expect(harness.send(.nodeGone(reader)) == [.lose(.nodeDeleted), .tellDowngrade(.failure(noNode))])
+        #expect(harness.send(.nodeMissing(reader)) == [.lose(.nodeDeleted), .notifyDowngrade(.failure(noNode))])
         harness.send(.release)
         for name in [writer, reader] { harness.send(.deleted(name: name, .failure(noNode))) }
         #expect(harness.isEnded)
@@ -184,7 +184,7 @@ import ZooKeeper
         harness.send(.downgrade)
         harness.send(.suspended)
         #expect(
-            harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired), .tellDowngrade(.failure(noNode))])
+            harness.send(.leaseEnded(.leaseExpired)) == [.lose(.leaseExpired), .notifyDowngrade(.failure(noNode))])
         // The downgrade may have been executed, so both znodes must be deleted.
         let actions = harness.send(.release)
         #expect(
@@ -196,7 +196,7 @@ import ZooKeeper
         harness.send(.downgrade)
         #expect(
             harness.send(.sessionEnded(.sessionExpired)) == [
-                .lose(.sessionExpired), .tellDowngrade(.failure(RequestFailure(.sessionExpired))), .end,
+                .lose(.sessionExpired), .notifyDowngrade(.failure(RequestFailure(.sessionExpired))), .end,
             ])
     }
 
@@ -208,7 +208,7 @@ import ZooKeeper
         #expect(!actions.contains { if case .yield = $0 { true } else { false } })
         #expect(actions.contains(.delete(writer, recording: false)))
         #expect(actions.contains(.delete(reader, recording: false)))
-        #expect(actions.contains(.tellDowngrade(.failure(RequestFailure(.noNode)))))
+        #expect(actions.contains(.notifyDowngrade(.failure(RequestFailure(.noNode)))))
         harness.send(.deleted(name: reader, .failure(noNode)))
         #expect(!harness.isEnded)
         harness.send(.deleted(name: writer, .success(())))
@@ -220,7 +220,7 @@ import ZooKeeper
         harness.send(.downgrade)
         let denied = RequestFailure(.notAuthorized)
         let actions = harness.send(.replaced(reader, .failure(denied)))
-        #expect(actions.first == .tellDowngrade(.failure(denied)))
+        #expect(actions.first == .notifyDowngrade(.failure(denied)))
         #expect(harness.machine.policy == .write)
         // The writer's znode may have been deleted, so it is watched again.
         #expect(actions.last == .watch(writer))

@@ -33,11 +33,11 @@ import ZooKeeper
         var harness = waiting(behind: [1, 2])
         #expect(harness.send(.watched(Harness.other(1), .success(()))) == [])
         #expect(harness.send(.watched(Harness.other(2), Self.denied)) == [])
-        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.look(step: harness.machine.step)])
+        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.readParent(step: harness.machine.step)])
         let head = ContenderName(Harness.other(1))
         // Only a listing can show whether the predecessor still exists.
         #expect(
-            harness.send(.looked(step: harness.machine.step, .success(.ours(lastHead: head))))
+            harness.send(.parentRead(step: harness.machine.step, .success(.ours(lastHead: head))))
                 == [.listAndWatch(step: harness.machine.step)])
     }
 

@@ -23,7 +23,7 @@ import ZooKeeper
         #expect(
             harness.actions.suffix(3) == [
                 .watch(Harness.other(1)), .watch(Harness.name(5)),
-                .look(step: harness.machine.step),
+                .readParent(step: harness.machine.step),
             ])
     }
 
@@ -38,7 +38,7 @@ import ZooKeeper
         #expect(harness.send(.changed(Harness.other(2), .deleted)) == [.list(step: 2)])
         let actions = harness.list(.success([Harness.other(1), Harness.name(5)]))
         // `other(1)` is already watched, and is now known to be the head.
-        #expect(actions.last == .look(step: 2))
+        #expect(actions.last == .readParent(step: 2))
         #expect(harness.send(.changed(Harness.other(1), .deleted)) == [grant])
     }
 
@@ -91,9 +91,9 @@ import ZooKeeper
 
     @Test func lastHeadShowsThatPredecessorIsHead() {
         var harness = Harness.third()
-        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.look(step: 1)])
+        #expect(harness.send(.changed(Harness.other(1), .deleted)) == [.readParent(step: 1)])
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(1)))
-        #expect(harness.send(.looked(step: 1, .success(record))) == [])
+        #expect(harness.send(.parentRead(step: 1, .success(record))) == [])
         #expect(harness.send(.changed(Harness.other(2), .deleted)) == [grant])
     }
 
@@ -102,14 +102,14 @@ import ZooKeeper
         harness.send(.changed(Harness.other(1), .deleted))
         #expect(harness.send(.changed(Harness.other(2), .deleted)) == [])
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(1)))
-        #expect(harness.send(.looked(step: 1, .success(record))) == [grant])
+        #expect(harness.send(.parentRead(step: 1, .success(record))) == [grant])
     }
 
     @Test func predecessorRecordedAsLastHeadGrantsLock() {
         var harness = Harness.third()
         harness.send(.changed(Harness.other(1), .deleted))
         let record = ParentData.ours(lastHead: ContenderName(Harness.other(2)))
-        #expect(harness.send(.looked(step: 1, .success(record))) == [grant])
+        #expect(harness.send(.parentRead(step: 1, .success(record))) == [grant])
     }
 
     @Test(arguments: [
@@ -117,7 +117,7 @@ import ZooKeeper
     ]) func queueIsListedIfLastHeadIsInconclusive(_ data: ParentData) {
         var harness = Harness.third()
         harness.send(.changed(Harness.other(1), .deleted))
-        #expect(harness.send(.looked(step: 1, .success(data))) == [.list(step: 2)])
+        #expect(harness.send(.parentRead(step: 1, .success(data))) == [.list(step: 2)])
     }
 
     @Test func yieldByLocalPredecessorGrantsLock() {
@@ -131,23 +131,23 @@ import ZooKeeper
     @Test func invalidLeaseRequiresQuorumWriteBeforeGrant() {
         var harness = Harness.waiting()
         let actions = harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
-        #expect(actions == [.prove(Harness.own(5), step: 2)])
-        #expect(harness.send(.proved(step: 2, .success(()))) == [grant])
+        #expect(actions == [.verify(Harness.own(5), step: 2)])
+        #expect(harness.send(.verified(step: 2, .success(()))) == [grant])
     }
 
     @Test func quorumWriteIsRepeatedUntilLeaseIsValid() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
-        let actions = harness.send(.proved(step: 2, .success(())), leaseIsValid: false)
-        #expect(actions == [.pause(.untilNextProof, step: 3)])
-        #expect(harness.send(.paused(step: 3)) == [.prove(Harness.own(5), step: 4)])
-        #expect(harness.send(.proved(step: 4, .success(()))) == [grant])
+        let actions = harness.send(.verified(step: 2, .success(())), leaseIsValid: false)
+        #expect(actions == [.pause(.untilNextQuorumWrite, step: 3)])
+        #expect(harness.send(.paused(step: 3)) == [.verify(Harness.own(5), step: 4)])
+        #expect(harness.send(.verified(step: 4, .success(()))) == [grant])
     }
 
     @Test func quorumWriteThatFindsNoNodeCausesReentry() {
         var harness = Harness.waiting()
         harness.send(.changed(Harness.other(1), .deleted), leaseIsValid: false)
-        #expect(harness.send(.proved(step: 2, .failure(noNode))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
+        #expect(harness.send(.verified(step: 2, .failure(noNode))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
     }
 
     @Test func cancellationDuringQuorumWriteDeletesNode() {
@@ -184,13 +184,13 @@ import ZooKeeper
 
     @Test func parentIsReadAgainAfterReentry() {
         var harness = Harness.waiting()
-        harness.send(.looked(step: harness.machine.step, .success(.ours(lastHead: nil))))
+        harness.send(.parentRead(step: harness.machine.step, .success(.ours(lastHead: nil))))
         // In the meantime, another client may have deleted the path and recreated it with its own data.
         harness.send(.sessionEnded(.sessionExpired))
         harness.enter()
         harness.create(.success(Harness.own(5)))
         let actions = harness.list(.success([Harness.other(1), Harness.name(5)]))
-        #expect(actions.contains(.look(step: harness.machine.step)))
+        #expect(actions.contains(.readParent(step: harness.machine.step)))
     }
 
     // MARK: Other events
@@ -201,7 +201,7 @@ import ZooKeeper
             harness.send(.watched(Harness.other(1), .failure(RequestFailure(.tooManyWatches))))
                 == [.delete(Harness.name(5), recording: false)])
         harness.send(.deleted(name: Harness.name(5), .success(())))
-        #expect(harness.departures == [.failed(RequestFailure(.tooManyWatches), operation: "get")])
+        #expect(harness.exitReasons == [.failed(RequestFailure(.tooManyWatches), operation: "get")])
     }
 
     @Test func throttledWatchIsRetried() {

@@ -22,52 +22,53 @@ import Testing
     // MARK: Readers and writers
 
     @Test func aReaderWaitsForTheNearestWriter() throws {
-        #expect(view(.read, behind: [])?.opening == .now)
-        #expect(view(.read, behind: [.read, .read])?.opening == .now)
+        #expect(view(.read, behind: [])?.grantCondition == .now)
+        #expect(view(.read, behind: [.read, .read])?.grantCondition == .now)
         let one = try #require(view(.read, behind: [.write, .read, .read]))
-        #expect(one.opening == .afterPredecessor(isHead: true))
+        #expect(one.grantCondition == .afterPredecessor(isHead: true))
         #expect(one.predecessor?.string == name(0, .write))
         let two = try #require(view(.read, behind: [.write, .read, .exclusive, .read]))
-        #expect(two.opening == .afterPredecessor(isHead: false))
+        #expect(two.grantCondition == .afterPredecessor(isHead: false))
         #expect(two.predecessor?.string == name(2, .exclusive))
-        #expect(two.forerunner?.string == name(0, .write))
+        #expect(two.secondPredecessor?.string == name(0, .write))
     }
 
     @Test func writerWaitsForAllContendersAhead() throws {
-        #expect(view(.write, behind: [])?.opening == .now)
+        #expect(view(.write, behind: [])?.grantCondition == .now)
         let one = try #require(view(.write, behind: [.read]))
-        #expect(one.opening == .afterPredecessor(isHead: true))
+        #expect(one.grantCondition == .afterPredecessor(isHead: true))
         // Readers leave in any order, so watching the second predecessor would not help.
         let some = try #require(view(.write, behind: [.read, .read, .read]))
-        #expect(some.opening == .afterPredecessor(isHead: false))
+        #expect(some.grantCondition == .afterPredecessor(isHead: false))
         #expect(some.predecessor?.string == name(2, .read))
-        #expect(some.forerunner == nil)
+        #expect(some.secondPredecessor == nil)
     }
 
     /// The writer may have downgraded to a reader at the same position.
     @Test(arguments: [QueuePolicy.write, .exclusive]) func deletionOfWriterDoesNotImplyGrant(policy: QueuePolicy) {
-        #expect(view(policy, behind: [.write])?.opening == .afterPredecessor(isHead: false))
-        #expect(view(policy, behind: [.exclusive])?.opening == .afterPredecessor(isHead: true))
+        #expect(view(policy, behind: [.write])?.grantCondition == .afterPredecessor(isHead: false))
+        #expect(view(policy, behind: [.exclusive])?.grantCondition == .afterPredecessor(isHead: true))
     }
 
     // MARK: Permits
 
     @Test func permitsAreCountedInOrder() {
-        func condition(_ own: Int, behind counts: [Int]) -> QueueView.Opening? {
-            view(.permits(own, of: 3), behind: counts.map { .permits($0) })?.opening
+        func condition(_ own: Int, behind counts: [Int]) -> QueueView.GrantCondition? {
+            view(.permits(own, of: 3), behind: counts.map { .permits($0) })?.grantCondition
         }
         #expect(condition(3, behind: []) == .now)
         #expect(condition(1, behind: [1, 1]) == .now)
-        #expect(condition(1, behind: [1, 1, 1]) == .afterSome)
-        #expect(condition(2, behind: [1, 1]) == .afterSome)
+        #expect(condition(1, behind: [1, 1, 1]) == .afterEnoughReleases)
+        #expect(condition(2, behind: [1, 1]) == .afterEnoughReleases)
         #expect(condition(1, behind: [1, 1, 1, 1]) == .afterPredecessor(isHead: false))
         // One permit is free, but it is reserved for the waiter ahead.
         #expect(condition(1, behind: [1, 1, 2]) == .afterPredecessor(isHead: false))
         // A contender that is not a semaphore's needs exclusive access.
-        #expect(view(.permits(1, of: 3), behind: [.exclusive])?.opening == .afterSome)
+        #expect(view(.permits(1, of: 3), behind: [.exclusive])?.grantCondition == .afterEnoughReleases)
         #expect(
-            view(.permits(1, of: 3), behind: [.permits(1), .exclusive])?.opening == .afterPredecessor(isHead: false))
-        #expect(view(.exclusive, behind: [.permits(1)])?.opening == .afterPredecessor(isHead: true))
+            view(.permits(1, of: 3), behind: [.permits(1), .exclusive])?.grantCondition
+                == .afterPredecessor(isHead: false))
+        #expect(view(.exclusive, behind: [.permits(1)])?.grantCondition == .afterPredecessor(isHead: true))
     }
 
     @Test func viewDetectsFollowers() {

@@ -12,7 +12,7 @@ import ZooKeeper
         line: [String] = ["a"]
     ) -> TurnMachine<String> {
         var machine = Machine(maxConsecutive: maxConsecutive, linger: linger, firstTurn: firstTurn)
-        for waiter in line { _ = machine.ask(waiter) }
+        for waiter in line { _ = machine.request(waiter) }
         machine.granted(1, czxid: 100, hasWaited: hasWaited)
         return machine
     }
@@ -24,14 +24,14 @@ import ZooKeeper
     @Test func waitersTakeTurnsInOrder() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
         #expect(machine.take() == nil)
-        #expect(machine.ask("a") == .waits(ticket: 0, ahead: 0))
+        #expect(machine.request("a") == .waits(ticket: 0, ahead: 0))
         #expect(machine.actionLog == ["enter 1"])
-        #expect(machine.ask("b") == .waits(ticket: 1, ahead: 1))
-        #expect(machine.ask("c", mayWait: false) == .refused(ahead: 2))
+        #expect(machine.request("b") == .waits(ticket: 1, ahead: 1))
+        #expect(machine.request("c", mayWait: false) == .rejected(ahead: 2))
         #expect(machine.actionLog == [])
         machine.granted(1, czxid: 100, hasWaited: false)
         #expect(machine.actionLog == ["look 1", "grant a 0000000000000064.00000001"])
-        #expect(machine.ask("d", mayWait: false) == .refused(ahead: 2))
+        #expect(machine.request("d", mayWait: false) == .rejected(ahead: 2))
         machine.ended(Self.turn(1), at: .zero)
         #expect(machine.actionLog == ["grant b 0000000000000064.00000002"])
         machine.ended(Self.turn(2), at: .zero)
@@ -48,24 +48,24 @@ import ZooKeeper
         // No further turn is granted until the listing arrives.
         #expect(machine.actionLog == [])
         var alone = machine
-        alone.sawNobody(1)
+        alone.foundNoContenders(1)
         #expect(alone.actionLog == ["grant c 0000000000000064.00000003"])
-        machine.sawOthers(1)
+        machine.foundContenders(1)
         // The new znode is created before the old one is deleted, so the process never leaves the queue.
         #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
 
     @Test func turnsAreCountedFromArrivalOfNewContender() {
         var machine = Self.held(2, line: ["a", "b", "c", "d", "e"])
-        machine.sawNobody(1)
+        machine.foundNoContenders(1)
         for turn in 1...3 { machine.ended(Self.turn(UInt32(turn)), at: .zero) }
         _ = machine.takeActions()
-        machine.sawOthers(1)
+        machine.foundContenders(1)
         #expect(machine.actionLog == [])
         // The fourth turn is the first that counts towards the limit.
         machine.ended(Self.turn(4), at: .zero)
         #expect(machine.actionLog == ["grant e 0000000000000064.00000005"])
-        _ = machine.ask("f")
+        _ = machine.request("f")
         machine.ended(Self.turn(5), at: .zero)
         #expect(machine.actionLog == ["enter 2", "give back 1"])
     }
@@ -85,7 +85,7 @@ import ZooKeeper
         var machine = Self.held(linger: .seconds(10))
         machine.ended(Self.turn(1), at: .seconds(1))
         #expect(machine.actionLog == ["enter 1", "grant a 0000000000000064.00000001", "look 1", "wake 11.0 seconds"])
-        machine.sawNobody(1)
+        machine.foundNoContenders(1)
         #expect(machine.take() == Self.turn(2))
         #expect(machine.take() == nil)
         machine.woken(at: .seconds(11))
@@ -103,12 +103,12 @@ import ZooKeeper
     @Test func lingeringNodeIsReleasedWhenContenderArrives() {
         var machine = Self.held(linger: .seconds(10))
         machine.ended(Self.turn(1), at: .zero)
-        machine.sawNobody(1)
+        machine.foundNoContenders(1)
         _ = machine.takeActions()
-        machine.sawOthers(1)
+        machine.foundContenders(1)
         #expect(machine.actionLog == ["give back 1"])
         // Stale events are ignored.
-        machine.sawOthers(1)
+        machine.foundContenders(1)
         machine.woken(at: .seconds(10))
         #expect(machine.actionLog == [])
     }
@@ -128,7 +128,7 @@ import ZooKeeper
 
     @Test func lastWaiterToLeaveWithdrawsQueueEntry() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
-        for waiter in ["a", "b", "c"] { _ = machine.ask(waiter) }
+        for waiter in ["a", "b", "c"] { _ = machine.request(waiter) }
         _ = machine.takeActions()
         #expect(machine.leave(1, at: .zero).ahead == 1)
         #expect(machine.leave(1, at: .zero).isTooLate)
@@ -139,18 +139,18 @@ import ZooKeeper
         // The entry was granted despite the withdrawal.
         machine.granted(1, czxid: 100, hasWaited: false)
         #expect(machine.actionLog == ["give back 1"])
-        machine.departed(1, isTaken: false)
+        machine.entryFailed(1, isTaken: false)
         #expect(machine.actionLog == [])
     }
 
     @Test func failedTryAcquireRequeuesRemainingWaiters() {
         var machine = Machine(maxConsecutive: 3, linger: .zero)
-        #expect(machine.ask("a", mayWait: false) == .waits(ticket: 0, ahead: 0))
+        #expect(machine.request("a", mayWait: false) == .waits(ticket: 0, ahead: 0))
         #expect(machine.actionLog == ["try 1"])
-        _ = machine.ask("b")
-        machine.departed(1, isTaken: true)
+        _ = machine.request("b")
+        machine.entryFailed(1, isTaken: true)
         #expect(machine.actionLog == ["fail a", "enter 2"])
-        machine.departed(2, isTaken: false)
+        machine.entryFailed(2, isTaken: false)
         #expect(machine.actionLog == ["fail b"])
     }
 
@@ -159,19 +159,19 @@ import ZooKeeper
         var machine = Self.held(1, linger: .seconds(10))
         machine.ended(Self.turn(1), at: .zero)
         _ = machine.takeActions()
-        #expect(machine.ask("b", mayWait: false) == .waits(ticket: 1, ahead: 0))
-        #expect(machine.ask("c", mayWait: false) == .refused(ahead: 1))
-        _ = machine.ask("d")
+        #expect(machine.request("b", mayWait: false) == .waits(ticket: 1, ahead: 0))
+        #expect(machine.request("c", mayWait: false) == .rejected(ahead: 1))
+        _ = machine.request("d")
         var (alone, lost, left, unlisted) = (machine, machine, machine, machine)
-        unlisted.lookFailed(1)
+        unlisted.listingFailed(1)
         #expect(unlisted.actionLog == ["give back 1", "try 2"])
-        alone.sawNobody(1)
+        alone.foundNoContenders(1)
         #expect(alone.actionLog == ["grant b 0000000000000064.00000002"])
-        machine.sawOthers(1)
+        machine.foundContenders(1)
         #expect(machine.actionLog == ["refuse b", "enter 2", "give back 1"])
         lost.lost(1, .sessionExpired)
         #expect(lost.actionLog == ["give back 1", "try 2"])
-        lost.departed(2, isTaken: true)
+        lost.entryFailed(2, isTaken: true)
         #expect(lost.actionLog == ["fail b", "enter 3"])
         #expect(left.leave(1, at: .zero).ahead == 0)
         left.lost(1, .sessionExpired)
@@ -180,7 +180,7 @@ import ZooKeeper
 
     @Test func revocationReleasesNodeAfterCurrentTurn() {
         var machine = Self.held(100, linger: .seconds(1), line: ["a", "b"])
-        machine.sawNobody(1)
+        machine.foundNoContenders(1)
         _ = machine.takeActions()
         machine.revoked(1)
         machine.ended(Self.turn(1), at: .zero)
@@ -189,7 +189,7 @@ import ZooKeeper
 
     @Test func exhaustedTurnCounterRequiresNewNode() {
         var machine = Self.held(100, firstTurn: .max - 1, line: ["a", "b", "c"])
-        machine.sawNobody(1)
+        machine.foundNoContenders(1)
         machine.ended(Self.turn(.max - 1), at: .zero)
         _ = machine.takeActions()
         machine.ended(Self.turn(.max), at: .zero)
@@ -197,7 +197,7 @@ import ZooKeeper
     }
 
     @Test func waiterQueueKeepsOrderAfterRemovals() {
-        var line = WaitingLine<Int>()
+        var line = WaiterQueue<Int>()
         var expected: [Int] = []
         for number in 0..<500 {
             #expect(line.append(number) == UInt64(number))
@@ -226,10 +226,10 @@ extension TurnMachine<String> {
                 case .lose(let turn, _): "lose \(turn.node)"
                 case .enter(let node, let onlyIfAvailable): "\(onlyIfAvailable ? "try" : "enter") \(node)"
                 case .withdraw(let node, let waiter): "withdraw \(node) \(waiter)"
-                case .giveBack(let node): "give back \(node)"
+                case .release(let node): "give back \(node)"
                 case .fail(let waiters, _): "fail \(waiters.joined(separator: " "))"
-                case .refuse(let waiter): "refuse \(waiter)"
-                case .look(let node): "look \(node)"
+                case .reject(let waiter): "refuse \(waiter)"
+                case .listQueue(let node): "look \(node)"
                 case .wake(let due): "wake \(due)"
                 }
             }
@@ -237,7 +237,7 @@ extension TurnMachine<String> {
     }
 }
 
-extension TurnMachine<String>.Leave {
+extension TurnMachine<String>.LeaveResult {
     fileprivate var ahead: Int? { if case .left(_, let ahead) = self { ahead } else { nil } }
     fileprivate var withdraws: Bool { if case .withdraws = self { true } else { false } }
     fileprivate var isTooLate: Bool { if case .tooLate = self { true } else { false } }

@@ -1,0 +1,216 @@
+internal import CZooKeeper
+import Glibc
+import Locking
+
+extension CClientTransport {
+    /// Passes a request to the C client on the calling thread. The response arrives through ``Session/complete(_:_:)``.
+    ///
+    /// - Returns: The reason why the request was rejected, or `nil` if it was accepted.
+    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
+        let (status, socket) = handle.withLock { handle -> (Int32, Int32) in
+            guard let pointer = handle.pointer, !handle.isClosing else { return (ZCLOSING.rawValue, -1) }
+            if case .authenticate = request { sendBarrierRequest(pointer) }
+            let isAdmitted = handle.sendOrder.admit(request, id, pendingCount: inbox.content.pointee.pendingCount)
+            let status = isAdmitted ? inbox.collect { enqueue(request, to: pointer, id) } : 0
+            guard c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE else {
+                // This request itself may have closed the connection; see `handleSilentDisconnect`.
+                scheduleWakeup(after: .zero, &handle)
+                return (status, -1)
+            }
+            return (status, handle.socket)
+        }
+        if socket >= 0 { Outbox.send(socket) }
+        return status == 0 ? nil : TransportError(submitStatus: status)
+    }
+
+    /// Sends the requests that ``SendOrder`` held back until earlier ones had completed. Call this inside
+    /// ``Inbox/collect(_:)``.
+    func sendQueuedRequests(_ pointer: OpaquePointer, _ handle: inout Handle) {
+        // The C client rejects all requests between two connection attempts.
+        while c.zoo_state(pointer) != Self.failedState,
+            let (request, id) = handle.sendOrder.next(pendingCount: inbox.content.pointee.pendingCount)
+        {
+            guard enqueue(request, to: pointer, id) != 0 else { continue }
+            // Either the connection was lost in the meantime, or the session has ended, which is reported separately.
+            let error = TransportError(code: .connectionLost, mayBeExecuted: false)
+            inbox.content.pointee.events.append(.completed(id, .failure(error)))
+        }
+    }
+
+    /// Sends a request ahead of a credential if the session has reconnected.
+    ///
+    /// After a reconnect, the C client restores its watches with a packet that can take a long time to send, and whose
+    /// completion it does not report. The response to this request shows that the whole packet was sent.
+    private func sendBarrierRequest(_ pointer: OpaquePointer) {
+        guard inbox.content.pointee.isResumed else { return }
+        inbox.content.pointee.isResumed = false
+        let context = UnsafeRawPointer(bitPattern: UInt(RequestID.unassigned.key))
+        let status = inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.stat, context) }
+        if status == 0 { inbox.content.pointee.pendingCount += 1 }
+    }
+
+    func dropWatches(_ watches: [RegisteredWatch]) -> Bool {
+        // The multi-threaded build's threads use the same watch tables, and 3.8.0 does not lock them.
+        guard !client.isThreaded else { return false }
+        return handle.withLock { handle in
+            guard let pointer = handle.pointer, !handle.isClosing else { return false }
+            inbox.collect {
+                for watch in watches {
+                    countRequest(pointer)
+                    // This removes the watch only locally. If the znode changes later, the server's event is ignored.
+                    _ = c.zoo_aremove_watches(
+                        pointer, endpoint.chroot.full(watch.path),
+                        watch.list == .children ? ZWATCHTYPE_CHILD : ZWATCHTYPE_DATA, Callbacks.watch,
+                        context(watch.id, watch.list), 1, nil, nil)
+                }
+            }
+            return true
+        }
+    }
+
+    /// Counts one request, and skips any reserved request numbers; see ``RequestNumbers``.
+    private func countRequest(_ pointer: OpaquePointer) {
+        for _ in 0..<RequestNumbers.count() { _ = c.zoo_adelete(pointer, "no path", -1, Callbacks.done, nil) }
+    }
+
+    private func enqueue(_ request: Request, to pointer: OpaquePointer, _ id: RequestID) -> Int32 {
+        countRequest(pointer)
+        let status = call(request, on: pointer, id)
+        if status == 0 { inbox.content.pointee.pendingCount += 1 }
+        return status
+    }
+
+    private func call(_ request: Request, on pointer: OpaquePointer, _ id: RequestID) -> Int32 {
+        let context = UnsafeRawPointer(bitPattern: UInt(id.key))
+        let chroot = endpoint.chroot
+        switch request {
+        case .create(let path, let data, let mode, let acl):
+            return data.withCBytes { bytes, count in
+                acl.withCVector { acl in
+                    c.zoo_acreate2_ttl(
+                        pointer, chroot.full(path), bytes, count, acl, mode.flags(c), mode.timeToLive,
+                        Callbacks.created, context)
+                }
+            }
+        case .delete(let path, let version):
+            return c.zoo_adelete(pointer, chroot.full(path), version ?? -1, Callbacks.done, context)
+        case .get(let path, let watch):
+            return c.zoo_awget(
+                pointer, chroot.full(path), watcher(watch), self.context(watch, .data), Callbacks.data, context)
+        case .set(let path, let data, let version):
+            return data.withCBytes { bytes, count in
+                c.zoo_aset(pointer, chroot.full(path), bytes, count, version ?? -1, Callbacks.stat, context)
+            }
+        case .exists(let path, let watch):
+            return c.zoo_awexists(
+                pointer, chroot.full(path), watcher(watch), self.context(watch, .exists), Callbacks.stat, context)
+        case .children(let path, let watch):
+            return c.zoo_awget_children2(
+                pointer, chroot.full(path), watcher(watch), self.context(watch, .children), Callbacks.children, context)
+        case .getACL(let path):
+            return c.zoo_aget_acl(pointer, chroot.full(path), Callbacks.acl, context)
+        case .setACL(let path, let acl, let version):
+            return acl.withCVector { acl in
+                c.zoo_aset_acl(
+                    pointer, chroot.full(path), version ?? -1, UnsafeMutablePointer(mutating: acl), Callbacks.done,
+                    context)
+            }
+        case .sync(let path):
+            return c.zoo_async(pointer, chroot.full(path), Callbacks.synced, context)
+        case .authenticate(let credential):
+            let status = credential.data.withCBytes { bytes, count in
+                c.zoo_add_auth(pointer, credential.scheme, bytes, count, Callbacks.done, context)
+            }
+            // The connection was lost. The C client keeps the credential and completes the request after it reconnects.
+            return status == ZMARSHALLINGERROR.rawValue ? ZOK.rawValue : status
+        case .commit(let operations):
+            let buffer = TransactionBuffer(operations, beneath: chroot, for: c)
+            inbox.transactions.withLock { $0[id.key] = buffer }
+            let status = unlessSessionEnded(pointer) {
+                c.zoo_amulti(
+                    pointer, Int32(operations.count), buffer.operations, buffer.results, Callbacks.committed, context)
+            }
+            if status != 0 { inbox.transactions.withLock { $0[id.key] = nil } }
+            return status
+        }
+    }
+
+    /// Calls `commit` unless the session has ended. In an ended session, `zoo_amulti` (3.8.0) would free paths that it
+    /// never allocated, starting with the second operation.
+    private func unlessSessionEnded(_ pointer: OpaquePointer, _ commit: () -> Int32) -> Int32 {
+        guard c.is_unrecoverable(pointer) == 0 else { return ZINVALIDSTATE.rawValue }
+        return client.isThreaded ? whileConnected(pointer, commit) : commit()
+    }
+
+    private func watcher(_ watch: WatchID?) -> watcher_fn? {
+        watch == nil ? nil : Callbacks.watch
+    }
+
+    private func context(_ watch: WatchID?, _ list: WatchTable.List) -> UnsafeMutableRawPointer? {
+        watch.flatMap { UnsafeMutableRawPointer(bitPattern: UInt(WatchContext($0, in: list).number)) }
+    }
+}
+
+extension CreateMode {
+    func flags(_ c: czk_client) -> Int32 {
+        switch self {
+        case .persistent: c.ZOO_PERSISTENT
+        case .persistentSequential: c.ZOO_PERSISTENT_SEQUENTIAL
+        case .ephemeral: c.ZOO_EPHEMERAL
+        case .ephemeralSequential: c.ZOO_EPHEMERAL_SEQUENTIAL
+        case .container: c.ZOO_CONTAINER
+        case .persistentWithTTL: c.ZOO_PERSISTENT_WITH_TTL
+        case .persistentSequentialWithTTL: c.ZOO_PERSISTENT_SEQUENTIAL_WITH_TTL
+        }
+    }
+
+    /// The time to live in milliseconds, or -1 for modes that have none.
+    var timeToLive: Int64 {
+        switch self {
+        case .persistentWithTTL(let duration), .persistentSequentialWithTTL(let duration): duration.milliseconds
+        default: -1
+        }
+    }
+}
+
+extension [UInt8] {
+    func withCBytes<R>(_ body: (UnsafePointer<CChar>?, Int32) -> R) -> R {
+        withUnsafeBytes { body($0.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(count)) }
+    }
+}
+
+extension [ACL] {
+    /// Calls `body` with the C representation of this ACL, which is valid only during the call.
+    func withCVector<R>(_ body: (UnsafePointer<ACL_vector>?) -> R) -> R {
+        let vector = self == [.open] ? ACLVector.open : ACLVector(self)
+        return withExtendedLifetime(vector) { withUnsafePointer(to: vector.vector, body) }
+    }
+}
+
+/// The C representation of an ACL.
+///
+/// `@unchecked Sendable`: the memory is immutable.
+final class ACLVector: @unchecked Sendable {
+    /// The open ACL, which is cached because most znodes use it.
+    static let open = ACLVector([.open])
+
+    let vector: ACL_vector
+
+    init(_ entries: [ACL]) {
+        let data = UnsafeMutablePointer<CZooKeeper.ACL>.allocate(capacity: entries.count)
+        for (index, entry) in entries.enumerated() {
+            let id = Id(scheme: strdup(entry.scheme), id: strdup(entry.id))
+            (data + index).initialize(to: CZooKeeper.ACL(perms: entry.permissions.rawValue, id: id))
+        }
+        vector = ACL_vector(count: Int32(entries.count), data: data)
+    }
+
+    deinit {
+        guard let data = vector.data else { return }
+        for index in 0..<Int(vector.count) {
+            free(data[index].id.scheme)
+            free(data[index].id.id)
+        }
+        data.deallocate()
+    }
+}

@@ -1,0 +1,133 @@
+internal import CZooKeeper
+import Locking
+
+/// The transport that uses ZooKeeper's C client. It owns one `zhandle_t`.
+///
+/// The C client's single-threaded build does no work on its own. A request is sent on the thread that submits it, and
+/// the event loop drives everything else through ``processIO(_:_:)``. The multi-threaded build performs its own I/O;
+/// see `CClientTransport+Threads.swift` for the differences. With either build, events are buffered in an ``Inbox`` and
+/// delivered only by the event loop. They therefore arrive in order, and never while a caller holds a mutex.
+final class CClientTransport: NetworkTransport {
+    struct Handle {
+        var pointer: OpaquePointer?
+        /// The session that receives the events.
+        var session: Session?
+        /// Whether the transport is closing and rejects further requests.
+        var isClosing = false
+        /// The addresses last passed to the C client, and the length of the server list built from them.
+        var hosts = (addresses: [String](), count: 0)
+        /// Addresses discovered during the current connection and not in use yet; see ``addHosts(_:)``.
+        var deferredHosts: [String] = []
+        /// This transport's number in the event loop, and the descriptor that makes the loop call it. The descriptor is
+        /// a timer in the single-threaded build. In the multi-threaded build, the C client's threads signal it.
+        var loop: (number: UInt32, wakeup: WakeupDescriptor)?
+        /// When the wakeup timer will fire.
+        var wakeupDeadline: Uptime?
+        /// The connection's socket as of the event loop's last call, or -1 if there is none or the servers have
+        /// changed.
+        var socket: Int32 = -1
+        /// The connection's sequence number, which distinguishes its socket from earlier ones.
+        var connection: UInt32 = 0
+        var connectTimeoutPolicy = ConnectTimeoutPolicy()
+        /// Whether a timer is scheduled to check on the C client's I/O thread; see ``monitorConnectAttempts(_:)``.
+        var isMonitoringConnect = false
+        var sendOrder = SendOrder()
+        /// The number of ``suspendConnection()`` calls not yet balanced by ``resumeConnection()``.
+        var suspensionCount = 0
+        var isSuspended: Bool { suspensionCount > 0 }
+        /// The real addresses, which are saved here while the C client is given ``unreachableHost`` instead.
+        var savedHosts: [String]?
+    }
+
+    /// The C client's handle and the associated state. Every C call that uses the handle is made under this lock,
+    /// except for the one that closes it.
+    ///
+    /// The lock does not protect the two things that all handles share. One is a counter, whose order matters only
+    /// within a handle. The other is the buffer for log lines. The single-threaded build assumes that the process has
+    /// only one thread, so lines that are logged concurrently may be garbled.
+    let handle = Locked(Handle())
+    let inbox: Inbox
+    let endpoint: Endpoint
+    let client: CClient
+    var c: czk_client { client.c }
+    var log: LogSink { inbox.log }
+    var connectionFailures: [ConnectionFailure] { inbox.failures.all }
+
+    /// The servers to connect to and, optionally, the session to resume.
+    struct Endpoint: Sendable {
+        /// Numeric addresses only, because the C client blocks while it resolves host names.
+        var hosts: [String]
+        var chroot = Chroot()
+        /// An existing session to take over, or `nil` to start a new one.
+        var identity: SessionIdentity?
+    }
+
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
+    init(_ endpoint: Endpoint, log: LogSink) throws(ZooKeeperError) {
+        self.endpoint = endpoint
+        client = try CClient.opened()
+        inbox = Inbox(client: client, chroot: endpoint.chroot, log: log)
+        inbox.failures.track(endpoint.hosts)
+        LogRouter.shared.add(log)
+    }
+
+    /// The identity of the session, or `nil` before the first connection and after the handle is closed.
+    var identity: SessionIdentity? {
+        handle.withLock { handle in
+            guard let clientID = handle.pointer.flatMap({ c.zoo_client_id($0)?.pointee }), clientID.client_id != 0
+            else { return nil }
+            return SessionIdentity(id: clientID.client_id, password: withUnsafeBytes(of: clientID.passwd) { Array($0) })
+        }
+    }
+
+    /// Whether the handle is known to have neither a connection nor a handshake in progress (the "associating" state).
+    ///
+    /// The timer thread reads this property and must end leases on time. If another thread is inside the C client, the
+    /// property therefore returns `false` instead of waiting.
+    var hasNoConnection: Bool {
+        handle.withLockIfAvailable { handle in
+            guard let state = handle.pointer.map({ c.zoo_state($0) }) else { return false }
+            return state != c.ZOO_ASSOCIATING_STATE && state != c.ZOO_CONNECTED_STATE && state != c.ZOO_READONLY_STATE
+        } ?? false
+    }
+
+    /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
+    func close() {
+        let socket = handle.withLock { handle in
+            handle.isClosing = true
+            return handle.pointer.flatMap { sendFinalRequest($0) ? handle.socket : nil }
+        }
+        if let socket {
+            Outbox.send(socket)
+            inbox.finalResponse.wait(atMost: .seconds(1))
+        }
+        let (pointer, loop, session) = handle.withLock { handle in
+            // Uncork the socket, so that the final packet is sent immediately.
+            if handle.socket >= 0 { SocketOptions.setCorked(false, on: handle.socket) }
+            defer { (handle.pointer, handle.loop, handle.session) = (nil, nil, nil) }
+            return (handle.pointer, handle.loop, handle.session)
+        }
+        if let loop { EventLoop.shared.remove(loop.number) }
+        // Close outside the lock, because the call waits for the server. No other thread can reach the handle now.
+        if let pointer { inbox.collect { _ = c.zookeeper_close(pointer) } }
+        // Discard the remaining events, because the session notified its callers when it ended. Leave the events that
+        // the event loop is currently delivering, which only the loop may access.
+        inbox.drainMailbox()
+        inbox.content.pointee.events = []
+        inbox.transactions.withLock { $0 = [:] }
+        loop?.wakeup.close()
+        LogRouter.shared.remove(inbox.log)
+        withExtendedLifetime(session) {}
+    }
+
+    /// Sends a final request, whose response shows that all earlier requests have completed.
+    ///
+    /// When it closes a session, the C client assumes that the next response belongs to its close request, and drops
+    /// the connection without reading the others. That resets the connection, so the server may never read the close
+    /// request, and the session and its ephemeral znodes remain for a full session timeout. This was observed with a
+    /// few hundred requests in flight. Responses arrive in order, so none is outstanding after this one.
+    private func sendFinalRequest(_ pointer: OpaquePointer) -> Bool {
+        c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
+            && inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.finalResponse, nil) } == ZOK.rawValue
+    }
+}

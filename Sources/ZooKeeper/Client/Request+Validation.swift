@@ -1,0 +1,123 @@
+extension Request {
+    /// The maximum size of the data in a request, in bytes. A server drops the connection if a packet, including the
+    /// path and the ACL, exceeds its 1 MiB limit.
+    static let maximumDataLength = 1_000_000
+
+    /// The error that makes this request invalid regardless of the client's chroot, or `nil` if there is none.
+    package var validationError: ZooKeeperError? { validationError(prefixLength: 0) }
+
+    /// Returns the error that makes this request invalid, or `nil` if it is valid. Call this before passing the request
+    /// to the C client. Paths are not checked here, because `NodePath` validates them on creation.
+    ///
+    /// - Parameter prefixLength: The number of bytes that the chroot adds to each path.
+    package func validationError(prefixLength: @autoclosure () -> Int) -> ZooKeeperError? {
+        switch self {
+        case .create(let path, let data, let mode, let acl):
+            Self.validationError("create", path, data: data, mode: mode, acl: acl)
+        case .set(let path, let data, _):
+            Self.validationError("set", path, data: data)
+        case .commit(let operations):
+            Self.validationError(operations, prefixLength: prefixLength())
+        case .delete(let path, _):
+            Self.validationError("delete", deleting: path)
+        case .setACL(let path, let acl, _):
+            Self.validationError("set ACL", path, data: [], acl: acl)
+        case .authenticate(let credential):
+            credential.validationError
+        case .get, .exists, .children, .getACL, .sync:
+            nil
+        }
+    }
+
+    private static func validationError(_ operations: [Transaction.Operation], prefixLength: Int) -> ZooKeeperError? {
+        var total = 0
+        for (index, operation) in operations.enumerated() {
+            let error: ZooKeeperError?
+            switch operation {
+            case .create(let path, let data, let mode, let acl):
+                total += data.count + size(of: acl)
+                error =
+                    validationError(path, inTransaction: mode)
+                    ?? validationError("commit", path, data: data, mode: mode, acl: acl)
+            case .set(let path, let data, _):
+                total += data.count
+                error = validationError("commit", path, data: data)
+            case .delete(let path, _):
+                error = validationError("commit", deleting: path)
+            case .check:
+                error = nil
+            }
+            total += prefixLength + operation.path.string.utf8.count + 64
+            if var error {
+                error.failedOperation = index
+                return error
+            }
+        }
+        guard total <= maximumDataLength else {
+            return ZooKeeperError(
+                .dataTooLarge, operation: "commit",
+                detail: "the transaction is \(total) bytes, which exceeds the limit of \(maximumDataLength) bytes")
+        }
+        return nil
+    }
+
+    /// Rejects modes that would crash the process. For these modes the server's response includes a `Stat` after the
+    /// path, which the C client misreads as the next result.
+    private static func validationError(_ path: NodePath, inTransaction mode: CreateMode) -> ZooKeeperError? {
+        switch mode {
+        case .persistent, .persistentSequential, .ephemeral, .ephemeralSequential: nil
+        case .container, .persistentWithTTL, .persistentSequentialWithTTL:
+            ZooKeeperError(
+                .unimplemented, operation: "commit", path: path,
+                detail: "the C client cannot create container or TTL znodes in a transaction: "
+                    + "create the znode in a separate request")
+        }
+    }
+
+    /// Rejects a request to delete `/`. For a client with a chroot, the server would delete the chroot znode.
+    private static func validationError(_ operation: String, deleting path: NodePath) -> ZooKeeperError? {
+        guard path == .root else { return nil }
+        return ZooKeeperError(.invalidArgument, operation: operation, path: path, detail: "the root cannot be deleted")
+    }
+
+    private static func validationError(
+        _ operation: String, _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL] = [.open]
+    ) -> ZooKeeperError? {
+        guard data.count <= maximumDataLength else {
+            return ZooKeeperError(
+                .dataTooLarge, operation: operation, path: path,
+                detail: "data is \(data.count) bytes, which exceeds the limit of \(maximumDataLength) bytes")
+        }
+        guard !acl.isEmpty else {
+            return ZooKeeperError(
+                .invalidACL, operation: operation, path: path,
+                detail: "the ACL is empty: specify at least one entry, such as ACL.open")
+        }
+        let size = data.count + size(of: acl)
+        guard size <= maximumDataLength else {
+            return ZooKeeperError(
+                .dataTooLarge, operation: operation, path: path,
+                detail: "data and ACL total \(size) bytes, which exceeds the limit of \(maximumDataLength) bytes")
+        }
+        // Skip validation for the default ACL, which most lock requests use and which is known to be valid.
+        if acl != [.open], let detail = acl.lazy.compactMap(\.validationError).first {
+            return ZooKeeperError(.invalidACL, operation: operation, path: path, detail: detail)
+        }
+        switch mode {
+        case .persistentWithTTL(let duration), .persistentSequentialWithTTL(let duration):
+            // The server's EphemeralType.TTL stores the duration in 40 bits.
+            guard (1..<(1 << 40)).contains(duration.milliseconds) else {
+                return ZooKeeperError(
+                    .invalidArgument, operation: operation, path: path,
+                    detail: "the time to live must be between 1 ms and 2^40 - 1 ms, but is \(duration)")
+            }
+        default: break
+        }
+        return nil
+    }
+
+    /// Returns the number of bytes that an ACL adds to the packet. The default ACL, a single short entry, counts as 0.
+    private static func size(of acl: [ACL]) -> Int {
+        acl == [.open] ? 0 : acl.reduce(0) { $0 + 12 + $1.scheme.utf8.count + $1.id.utf8.count }
+    }
+}

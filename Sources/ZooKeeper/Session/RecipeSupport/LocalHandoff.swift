@@ -1,0 +1,53 @@
+import Locking
+
+/// Lets contenders that share a session notify each other of a change to a znode before the servers report it.
+///
+/// Notifications stay within the session and are not stored. A listener that registers too late learns of the change
+/// from the servers instead.
+package final class LocalHandoff: Sendable {
+    package struct ListenerID: Hashable, Sendable {
+        package let node: String
+        fileprivate let number: UInt64
+    }
+
+    private struct Listener {
+        var number: UInt64
+        var handler: @Sendable (String) -> Void
+    }
+
+    private struct State {
+        /// The most recently registered listener for each znode. A replaced listener learns of the change from the
+        /// servers instead.
+        var listeners: [String: Listener] = [:]
+        var last: UInt64 = 0
+    }
+
+    private let state = Locked(State())
+
+    /// Registers `handler` to be called when a change to the znode is announced.
+    ///
+    /// - Parameters:
+    ///   - node: The name of the znode, which is unique to one contender.
+    ///   - handler: The closure to call. It receives `node` as its argument.
+    package func listen(to node: String, handler: @escaping @Sendable (String) -> Void) -> ListenerID {
+        state.withLock { state in
+            state.last += 1
+            state.listeners[node] = Listener(number: state.last, handler: handler)
+            return ListenerID(node: node, number: state.last)
+        }
+    }
+
+    package func stopListening(_ id: ListenerID) {
+        let listener = state.withLock { state -> Listener? in
+            guard state.listeners[id.node]?.number == id.number else { return nil }
+            return state.listeners.removeValue(forKey: id.node)
+        }
+        _ = listener
+    }
+
+    /// Removes the znode's listener, if there is one, and calls it on the current thread.
+    package func announce(_ node: String) {
+        let listener = state.withLock { $0.listeners.removeValue(forKey: node) }
+        listener?.handler(node)
+    }
+}

@@ -1,0 +1,51 @@
+import Locking
+import Logging
+
+extension Session {
+    /// A change in the connection state, as reported by the transport.
+    package enum ConnectionChange: Hashable, Sendable {
+        case connected(sessionID: Int64, timeout: Duration, server: String?)
+        case disconnected
+        case expired
+        case authenticationFailed
+        /// The peer claims to be read-only. The client never requests a read-only connection, so the peer cannot be a
+        /// ZooKeeper server.
+        case readOnly
+        case other(Int32)
+    }
+
+    /// The longest negotiated session timeout that the client accepts.
+    private static let maximumTimeout = Duration.seconds(3600)
+
+    /// Handles a connection event from the transport, in order with responses and watch events.
+    package func connectionChanged(_ change: ConnectionChange) {
+        if case .ended = connectionStatus {
+            if change != .disconnected { lateConnectionEvent.open() }
+            return
+        }
+        switch change {
+        case .connected(let id, let timeout, let server):
+            guard timeout > .zero else { return end(.notZooKeeper) }
+            guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
+            core.withLock { $0.handshakes += 1 }
+            if let epoch = markConnected(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
+        case .disconnected:
+            let wasConnected = core.withLock { core in
+                guard core.connectionStatus == .connected else { return false }
+                core.connectionStatus = .suspended
+                core.server = nil
+                core.lease.clock.disconnected()
+                core.watches.connectionChanged()
+                for watch in core.fastPaths.disconnected() { core.watches.unsubscribe(watch) }
+                scheduleRenewal(&core)
+                return true
+            }
+            if wasConnected { notify(.suspended) }
+        case .expired: end(.sessionExpired)
+        case .authenticationFailed: end(.authenticationFailed)
+        case .readOnly: end(.notZooKeeper)
+        case .other(let state):
+            logger.report(.warning, "unknown session state", metadata: ["zookeeper.state": "\(state)"])
+        }
+    }
+}

@@ -1,0 +1,204 @@
+public import ZooKeeper
+
+/// Changes the number of permits or stripes of a path that is in use.
+///
+/// During a rolling update, old clients specify only the previous number, while new clients pass both numbers to
+/// ``DistributedSemaphore/init(_:permits:replacing:client:options:)`` or
+/// ``StripedLock/init(_:stripes:replacing:client:options:)``. All clients use the previous number for as long as the
+/// path stores it. After the last old client has stopped, call one of these methods once. From then on, clients that
+/// specify only the previous number are rejected.
+extension ZooKeeperClient {
+    /// Changes the number of permits of the semaphore at `path`.
+    ///
+    /// ```swift
+    /// try await client.changePermits(of: "/shop/exports", to: 9)
+    /// ```
+    ///
+    /// The call joins the queue as a request for all permits, and waits until every earlier contender has left. Later
+    /// contenders are delayed briefly and then rejoin the queue in an unspecified order. Permits granted under the
+    /// previous number are never held at the same time as permits granted under the new one.
+    ///
+    /// The changed path is persistent, so the servers never delete it automatically. Delete it when you no longer need
+    /// it. If the path does not exist, it is created.
+    ///
+    /// - Parameters:
+    ///   - path: The path of the semaphore.
+    ///   - permits: The new number of permits.
+    ///   - acl: The ACL for the path if it has to be created. An existing path keeps its ACL.
+    ///   - timeout: The maximum total time to wait, or `nil` for no limit.
+    /// - Throws: ``LockError/permitsDisagree(_:expected:found:)`` if the path is not a semaphore. After
+    ///   ``LockError/timedOut(_:ahead:holder:)``, ``LockError/cancelled(_:)`` or ``LockError/lost(_:_:token:)``, the
+    ///   path is unchanged. Throws ``LockError/session(_:)`` if ZooKeeper rejects a request. In particular, the client
+    ///   also needs the `create` and `delete` permissions on the path's parent. If `ZooKeeperError.outcomeIsUnknown` is
+    ///   set, call this method again.
+    public func changePermits(
+        of path: String, to permits: Int, acl: [ACL] = [.open], timeout: Duration? = nil
+    ) async throws(LockError) {
+        let begin = ContinuousClock.now
+        let retry = RetryDeadline(timeout)
+        let semaphore = try wrappingErrors { () throws(ZooKeeperError) in
+            try self.semaphore(
+                path, permits: permits, options: Self.resizeOptions(acl, "resizing to \(permits) permits"))
+        }
+        let data = ParentData.semaphore(permits)
+        while let old = try await storedData(semaphore.path, orCreate: data, acl, retry) {
+            guard let found = ParentData(old).permits else {
+                throw .permitsDisagree(semaphore.path, expected: permits, found: nil)
+            }
+            // An abandoned update may have left permits reserved. If so, replace the path to free them.
+            if found == permits, try await !hasReserve(semaphore.path, retry) { return }
+            let queue = try wrappingErrors { () throws(ZooKeeperError) in
+                try LockQueue(
+                    semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options),
+                    policy: .allPermits(of: found),
+                    operation: "semaphore")
+            }
+            do throws(LockError) {
+                let lease = try await queue.acquire(
+                    timeout: timeout?.remaining(since: begin), onPosition: nil, file: #fileID, line: #line)
+                return try await replace(semaphore.path, data, lease, within: timeout?.remaining(since: begin))
+            } catch {
+                // Retry if another client changed the number in the meantime.
+                guard case .permitsDisagree(_, _, _?) = error else { throw error }
+            }
+        }
+    }
+
+    /// Changes the number of stripes of the striped lock at `path`.
+    ///
+    /// The call acquires the lock on `path` itself and then all existing stripes. Otherwise, it behaves like
+    /// ``changePermits(of:to:acl:timeout:)``. Keys locked under the previous layout are never held at the same time as
+    /// keys locked under the new one.
+    ///
+    /// - Throws: The same errors as ``changePermits(of:to:acl:timeout:)``, except that a path that is not a striped
+    ///   lock causes ``LockError/stripesDisagree(_:expected:found:)``. Also throws ``LockError/session(_:)`` with
+    ///   `invalidArgument` if the path has more than ``MultiLock/maximumPaths`` stripes. To resize such a path, delete
+    ///   it while it is not in use.
+    public func changeStripes(
+        of path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration? = nil
+    ) async throws(LockError) {
+        let begin = ContinuousClock.now
+        let retry = RetryDeadline(timeout)
+        let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
+        let lock = try wrappingErrors { () throws(ZooKeeperError) in
+            try stripedLock(path, stripes: stripes, options: options)
+        }
+        while let old = try await storedData(lock.path, orCreate: lock.layout.data, acl, retry) {
+            guard let found = StripeLayout(old) else {
+                throw .stripesDisagree(lock.path, expected: lock.layout, found: nil)
+            }
+            if found == lock.layout { return }
+            // New stripes inherit the path's ACL.
+            var options = options
+            options.acl = try await currentACL(of: lock.path, retry) ?? acl
+            let all = try wrappingErrors { [options] () throws(ZooKeeperError) in
+                try MultiLock(
+                    (0..<found.count).map { found.path(ofStripe: $0, at: lock.path) }, stripes: (lock.path, found),
+                    client: self, options: options, operation: "change of stripes")
+            }
+            // Lock the parent path before the stripes. Its current holder may still acquire a stripe, so the opposite
+            // order could deadlock.
+            let pathLease = try await wrappingErrors { [options] () throws(ZooKeeperError) in
+                try LockQueue(
+                    lock.path, client: self, configuration: QueueConfiguration(options), policy: .exclusive,
+                    parentData: old,
+                    operation: "change of stripes")
+            }.acquire(timeout: timeout?.remaining(since: begin), onPosition: nil, file: #fileID, line: #line)
+            do throws(LockError) {
+                let lease = try await all.acquire(timeout: timeout?.remaining(since: begin))
+                try await replace(
+                    lock.path, lock.layout.data, lease, pathLease, within: timeout?.remaining(since: begin))
+                return await pathLease.release()
+            } catch {
+                await pathLease.release()
+                guard case .stripesDisagree(_, _, _?) = error else { throw error }
+            }
+        }
+    }
+
+    private func replace(
+        _ path: NodePath, _ data: [UInt8], _ lease: Lease, _ pathLease: Lease? = nil, within timeout: Duration?
+    ) async throws(LockError) {
+        do throws(LockError) {
+            // A timeout of zero means "do not wait for other contenders", so allow the request timeout for the server.
+            let limit = timeout == .zero ? configuration.requestTimeout : timeout
+            try await PathReplacement(path: path, client: self, data: data, lease: lease, pathLease: pathLease)
+                .run(by: limit.map { .now + $0.bounded })
+        } catch {
+            await lease.release()
+            throw error
+        }
+        await lease.release()
+    }
+
+    /// Returns the path's ACL, or `nil` if the path has been deleted.
+    private func currentACL(of path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> [ACL]? {
+        try await retry.perform(on: path) { () async throws(ZooKeeperError) -> [ACL]? in
+            do throws(ZooKeeperError) {
+                let acl = try await acl(of: path).acl
+                try acl.checkHashes(of: path)
+                return acl
+            } catch {
+                guard error.code == .noNode else { throw error }
+                return nil
+            }
+        }
+    }
+
+    private func hasReserve(_ path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> Bool {
+        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+            PermitReserve(try await childrenIfExists(path) ?? []).permits > 0
+        }
+    }
+
+    /// Returns the path's data. If the path is missing or empty, initializes it with `data` and returns `nil`, because
+    /// there is nothing left to change. A path can be empty if it was created manually or as the parent of another
+    /// znode.
+    private func storedData(
+        _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ retry: RetryDeadline
+    ) async throws(LockError) -> [UInt8]? {
+        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+            while true {
+                if let (found, stat) = try await getIfExists(path) {
+                    guard found.isEmpty else { return found }
+                    do throws(ZooKeeperError) {
+                        try await set(path, data: data, version: stat.version)
+                        return nil
+                    } catch {
+                        guard error.code == .badVersion || error.code == .noNode else { throw error }
+                        continue
+                    }
+                }
+                if try await createQueue(path, data: data, acl: acl) { return nil }
+            }
+        }
+    }
+
+    /// Creates the path of a queue if it is missing.
+    ///
+    /// - Returns: Whether it was missing.
+    /// - Throws: `ZooKeeperError` with the code `invalidACL` if `acl` would prevent every client from joining the
+    ///   queue, or one of the errors common to all requests.
+    @discardableResult
+    func createQueue(
+        _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL]
+    ) async throws(ZooKeeperError) -> Bool {
+        if let failure = acl.queueAccessFailure { throw failure.error(operation: "create", path: path) }
+        return try await createIfMissing(path, data: data, mode: mode, acl: acl)
+    }
+
+    private func wrappingErrors<R>(_ body: () throws(ZooKeeperError) -> R) throws(LockError) -> R {
+        do throws(ZooKeeperError) {
+            return try body()
+        } catch {
+            throw .session(error)
+        }
+    }
+
+    private static func resizeOptions(_ acl: [ACL], _ label: String) -> DistributedLock.Options {
+        var options = DistributedLock.Options()
+        options.acl = acl
+        options.label = label
+        return options
+    }
+}

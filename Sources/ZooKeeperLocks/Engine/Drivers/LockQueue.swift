@@ -1,0 +1,121 @@
+import ZooKeeper
+
+/// The acquire logic that all queue-based recipes share: enter the queue under a policy, wait, and return a lease.
+///
+/// This is a class so that all contenders created from it share one copy of the path, client and configuration.
+final class LockQueue: Sendable {
+    let path: NodePath
+    let client: ZooKeeperClient
+    let configuration: QueueConfiguration
+    let policy: QueuePolicy
+    /// The data that the path is created with.
+    let parentData: [UInt8]
+    let metrics: LockMetrics?
+
+    /// - Parameters:
+    ///   - parentData: The data that the path is created with, or `nil` to use the policy's data.
+    ///   - operation: The name of the recipe, for error messages.
+    init(
+        _ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration, policy: QueuePolicy,
+        parentData: [UInt8]? = nil, operation: String
+    ) throws(ZooKeeperError) {
+        try configuration.validate(for: path, reservedNameLength: 128, operation: operation)
+        guard configuration.turns == nil || policy.claim == .exclusive else {
+            throw ZooKeeperError(
+                .invalidArgument, operation: operation, path: path,
+                detail: "a \(operation) requires strict fairness: only an exclusive lock supports perProcess")
+        }
+        self.path = path
+        self.client = client
+        self.configuration = configuration
+        self.policy = policy
+        self.parentData = parentData ?? policy.parentData
+        metrics = LockMetrics.of(client)
+    }
+
+    /// Creates a copy of `other` with a different policy.
+    init(_ other: LockQueue, policy: QueuePolicy) {
+        path = other.path
+        client = other.client
+        configuration = other.configuration
+        metrics = other.metrics
+        self.policy = policy
+        parentData = policy.parentData
+    }
+
+    /// See ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
+    func acquire(
+        timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
+    ) async throws(LockError) -> Lease {
+        let plan = try WaitPlan(self, timeout: timeout)
+        return try await wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
+    }
+
+    /// Enters `contender` into its queues and waits for the lease.
+    func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
+        let wait = ObservedWait(self)
+        let endsWithService = plan.endsWithService
+        await ServiceShutdown.observe {
+            await withTaskCancellationHandler {
+                await withUnsafeContinuation { contender.wait($0, within: plan.timeout) }
+            } onCancel: {
+                contender.abandonWait(.cancelled)
+            }
+        } onShutdown: {
+            if endsWithService { contender.abandonWait(.shuttingDown) }
+        }
+        plan.end()
+        if let lease = contender.lease(file: file, line: line) {
+            wait.ended(with: lease, isHandover: contender.driver.hasWaited)
+            return lease
+        }
+        let error = plan.explaining(await contender.error())
+        wait.ended(with: error)
+        throw error
+    }
+
+    /// Creates the contender for ``acquire(timeout:onPosition:file:line:)``. This is a separate function so that its
+    /// variables do not occupy that method's async frame for the whole wait.
+    @inline(never) private func contender(
+        _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
+    ) -> Contender {
+        let onlyIfAvailable = plan.timeout == .zero
+        let driver = QueueDriver(self, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
+        return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
+    }
+
+    /// Returns the error for a caller that does not wait for other contenders, but timed out waiting for the server.
+    func noResponseError(on path: NodePath) -> LockError {
+        .session(
+            ZooKeeperError(
+                .requestTimedOut, operation: "acquire", path: path,
+                detail: client.explaining("no response within \(client.configuration.requestTimeout)")))
+    }
+
+    func validate(timeout: Duration?) throws(LockError) {
+        guard let timeout, timeout < .zero else { return }
+        throw .session(
+            ZooKeeperError(
+                .invalidArgument, operation: "acquire", path: path,
+                detail: "the timeout must not be negative, but is \(timeout); use zero to try once"))
+    }
+
+    /// Acquires the lock only if it is available, and returns `nil` otherwise.
+    func tryAcquire(file: String, line: Int) async throws(LockError) -> Lease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await acquire(timeout: .zero, onPosition: nil, file: file, line: line)
+        }
+    }
+}
+
+/// Returns the result of `acquire`, or `nil` if it timed out.
+func unlessTimedOut<Held: Sendable>(
+    _ acquire: () async throws(LockError) -> Held
+) async throws(LockError) -> Held? {
+    do throws(LockError) {
+        return try await LockSpan.expectingTimeout(acquire)
+    } catch {
+        if case .timedOut = error { return nil }
+        throw error
+    }
+}

@@ -1,0 +1,130 @@
+import ZooKeeper
+
+/// A resource that is held for a period of time: a lock, a turn on a lock, or a claimed batch.
+protocol HeldResource: AnyObject, Sendable {
+    associatedtype Event: HoldEvent
+
+    func withHoldState<R: Sendable>(_ body: (inout HoldState<Event>) -> R) -> R
+
+    /// Ends the hold before it is released, by giving up the underlying claim and calling ``notifyLoss(_:)``.
+    func endEarly(_ reason: LossReason)
+
+    /// Forcibly releases a resource whose holder exceeded `limit` and did not stop when it was notified.
+    func forceRelease(after limit: Duration)
+
+    // All conforming types share one implementation of these members. They are requirements so that the compiler
+    // specializes them for each type.
+    var isReleased: Bool { get }
+    func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int
+    func removeLossHandler(_ key: Int)
+    func events() -> AsyncStream<Event>
+}
+
+extension HeldResource {
+    var isReleased: Bool { withHoldState { $0.isReleased } }
+
+    /// Calls `handler` once when the resource is lost, or immediately if it already has been.
+    @discardableResult
+    func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int {
+        let (key, loss) = withHoldState { $0.add(handler) }
+        if let loss { handler(loss) }
+        return key
+    }
+
+    func removeLossHandler(_ key: Int) {
+        // Release the handler, and everything that it captures, outside the mutex.
+        let handler = withHoldState { $0.removeLossHandler(key) }
+        _ = handler
+    }
+
+    /// Calls `handler` once when the resource is released, or immediately if it already has been.
+    func onRelease(_ handler: @escaping @Sendable () -> Void) {
+        if !withHoldState({ $0.addReleaseHandler(handler) }) { handler() }
+    }
+
+    /// Returns a stream of future events, which finishes when the hold ends.
+    func events() -> AsyncStream<Event> {
+        let (stream, continuation) = AsyncStream.makeStream(of: Event.self)
+        guard let key = withHoldState({ $0.add(continuation) }) else {
+            continuation.finish()
+            return stream
+        }
+        continuation.onTermination = { [weak self] _ in _ = self?.withHoldState { $0.removeStream(key) } }
+        return stream
+    }
+
+    func notify(_ event: Event) {
+        for stream in withHoldState({ $0.record(event) }) { stream.yield(event) }
+    }
+
+    /// Records a loss and notifies all listeners, at most once. One of the handlers cancels the body.
+    func notifyLoss(_ reason: LossReason) { withHoldState { $0.recordLoss(reason) }?.notify() }
+
+    /// Records the release, finishes the event streams and cancels the timers.
+    ///
+    /// - Returns: `false` if the resource has already been released.
+    func markReleased() -> Bool {
+        guard let release = withHoldState({ $0.release() }) else { return false }
+        release.hold?.ended()
+        for timer in release.timers { TimerThread.shared.cancel(timer) }
+        for stream in release.streams { stream.finish() }
+        for handler in release.handlers { handler() }
+        return true
+    }
+
+    /// Stores `hold` so that the end of the hold is recorded in the metrics. The hold may already have ended.
+    func trackHold(_ hold: ObservedHold?) {
+        guard let hold else { return }
+        let hasEnded = withHoldState { state in
+            guard state.loss == nil, !state.isReleased else { return true }
+            state.hold = hold
+            return false
+        }
+        if hasEnded { hold.ended(isLost: true) }
+    }
+
+    // MARK: After a loss
+
+    /// The time that a holder gets to stop if it is notified of a loss at the last moment.
+    static var stopGracePeriod: Duration { .seconds(1) }
+
+    /// Calls `remove` once the holder has had time to stop. If a body has started, its end deletes the znodes instead.
+    ///
+    /// Without this cleanup, an application that retains a lost lease or batch would block all other contenders for as
+    /// long as its session is alive.
+    func cleanUp(
+        after reason: LossReason, validUntil: ContinuousClock.Instant, _ remove: @escaping @Sendable (Self) -> Void
+    ) {
+        // In this case ``forceRelease(after:)`` cleans up instead, after the holder's grace period.
+        guard reason != .heldTooLong else { return }
+        schedule(at: max(validUntil, .now + Self.stopGracePeriod)) { holder in
+            if holder.withHoldState({ $0.bodyStage }) == .notStarted { remove(holder) }
+        }
+    }
+
+    // MARK: Maximum hold
+
+    /// Limits how long the resource is held, so that a holder that is alive but stuck cannot block others indefinitely.
+    ///
+    /// The holder is warned when 10% of `limit` remains, and the hold ends at the limit. After a further 10% of
+    /// `limit`, anything that is still held is forcibly released.
+    func limitHold(to limit: Duration) {
+        let limit = limit.bounded
+        let end = ContinuousClock.now + limit
+        schedule(at: end - limit / 10) { $0.notify(.holdEnds(end)) }
+        schedule(at: end) { holder in
+            holder.endEarly(.heldTooLong)
+            // Start the grace period when the holder is notified, because a process that was paused has had no time to
+            // stop.
+            holder.schedule(at: .now + limit / 10) { $0.forceRelease(after: limit) }
+        }
+    }
+
+    private func schedule(at instant: ContinuousClock.Instant, _ body: @escaping @Sendable (Self) -> Void) {
+        let timer = TimerThread.shared.schedule(at: instant) { [weak self] in
+            guard let self, !isReleased else { return }
+            body(self)
+        }
+        if !withHoldState({ $0.addTimer(timer) }) { TimerThread.shared.cancel(timer) }
+    }
+}

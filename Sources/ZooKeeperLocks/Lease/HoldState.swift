@@ -1,0 +1,138 @@
+import ZooKeeper
+
+/// The state of a held resource from the grant until it is released or lost, including its event listeners and the
+/// timers that limit the hold.
+///
+/// This value is stored in the holder's own state, under the holder's mutex. Its methods return any work that must be
+/// done outside that mutex; see ``HeldResource``.
+struct HoldState<Event: HoldEvent>: Sendable {
+    typealias LossHandler = @Sendable (LossReason) -> Void
+    typealias Stream = AsyncStream<Event>.Continuation
+
+    private(set) var loss: LossReason?
+    private(set) var isReleased = false
+    var bodyStage = BodyStage.notStarted
+    /// The latest sticky event, which is replayed to listeners that are added later.
+    private(set) var stickyEvent: Event?
+    private var streams: [Int: Stream] = [:]
+    private var lossHandlers: [Int: LossHandler] = [:]
+    private var releaseHandlers: [@Sendable () -> Void] = []
+    private var lastKey = 0
+    private var timers: [TimerThread.ID] = []
+    /// Set while the resource is held, until it is lost or released.
+    var hold: ObservedHold?
+
+    /// - Parameter stickyEvent: A sticky event that occurred before the grant.
+    init(stickyEvent: Event? = nil) { self.stickyEvent = stickyEvent }
+
+    // MARK: Listeners
+
+    /// Adds an event stream and returns its key. Returns `nil` if the hold has ended, in which case the caller must
+    /// finish the stream.
+    mutating func add(_ stream: Stream) -> Int? {
+        if let loss { stream.yield(.lost(loss)) }
+        guard loss == nil, !isReleased else { return nil }
+        if let stickyEvent { stream.yield(stickyEvent) }
+        lastKey += 1
+        streams[lastKey] = stream
+        return lastKey
+    }
+
+    mutating func removeStream(_ key: Int) -> Stream? { streams.removeValue(forKey: key) }
+
+    /// Adds a loss handler. If the resource is already lost, the caller must call the handler itself.
+    mutating func add(_ handler: @escaping LossHandler) -> (key: Int, loss: LossReason?) {
+        lastKey += 1
+        if loss == nil { lossHandlers[lastKey] = handler }
+        return (lastKey, loss)
+    }
+
+    mutating func removeLossHandler(_ key: Int) -> LossHandler? { lossHandlers.removeValue(forKey: key) }
+
+    /// Adds a handler for the release. Returns `false` if the release has already happened.
+    mutating func addReleaseHandler(_ handler: @escaping @Sendable () -> Void) -> Bool {
+        if !isReleased { releaseHandlers.append(handler) }
+        return !isReleased
+    }
+
+    /// Stores `event` if it is sticky, and returns the streams to send it to.
+    mutating func record(_ event: Event) -> [Stream] {
+        if event.isSticky { stickyEvent = event }
+        return Array(streams.values)
+    }
+
+    // MARK: End
+
+    /// The streams and handlers to notify of a loss.
+    struct Loss: Sendable {
+        let reason: LossReason
+        fileprivate let streams: [Stream]
+        fileprivate let handlers: [LossHandler]
+        fileprivate let hold: ObservedHold?
+
+        func notify() {
+            hold?.ended(isLost: true)
+            // Notify the streams first, because one of the handlers cancels the body, which may be waiting for this
+            // event.
+            for stream in streams {
+                stream.yield(.lost(reason))
+                stream.finish()
+            }
+            for handler in handlers { handler(reason) }
+        }
+    }
+
+    /// Records the loss and returns the listeners to notify, or `nil` if the hold has already ended.
+    mutating func recordLoss(_ reason: LossReason) -> Loss? {
+        guard loss == nil, !isReleased else { return nil }
+        loss = reason
+        defer { (streams, lossHandlers, hold) = ([:], [:], nil) }
+        return Loss(reason: reason, streams: Array(streams.values), handlers: Array(lossHandlers.values), hold: hold)
+    }
+
+    /// The streams to finish, timers to cancel and handlers to call after a release.
+    struct Release: Sendable {
+        var streams: [Stream] = []
+        var timers: [TimerThread.ID] = []
+        var handlers: [@Sendable () -> Void] = []
+        var hold: ObservedHold?
+    }
+
+    /// Records the release. Returns `nil` if it has already been recorded.
+    mutating func release() -> Release? {
+        guard !isReleased else { return nil }
+        isReleased = true
+        defer { hold = nil }
+        guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return Release(hold: hold) }
+        defer { (streams, timers, releaseHandlers) = ([:], [], []) }
+        return Release(streams: Array(streams.values), timers: timers, handlers: releaseHandlers, hold: hold)
+    }
+
+    /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.
+    mutating func addTimer(_ timer: TimerThread.ID) -> Bool {
+        if !isReleased { timers.append(timer) }
+        return !isReleased
+    }
+}
+
+/// The progress of the work under a lease, including all nested scopes that joined it. The work can end long before the
+/// lease does, because a busy actor can delay the caller's release.
+enum BodyStage: Sendable {
+    case notStarted, running, ended
+}
+
+/// An event that a ``HoldState`` delivers to its listeners.
+protocol HoldEvent: Sendable {
+    static func lost(_ reason: LossReason) -> Self
+    static func holdEnds(_ end: ContinuousClock.Instant) -> Self
+    /// Whether the event is replayed to listeners that are added later.
+    var isSticky: Bool { get }
+}
+
+extension LeaseEvent: HoldEvent {
+    var isSticky: Bool { if case .revocationRequested = self { true } else { false } }
+}
+
+extension ClaimEvent: HoldEvent {
+    var isSticky: Bool { false }
+}

@@ -1,0 +1,142 @@
+import Locking
+import Logging
+import ZooKeeper
+
+/// Renews the batch's lease and handles its loss.
+extension ClaimedBatch {
+    /// Starts the session's heartbeats and subscribes to its events.
+    ///
+    /// Call this only after the lease is confirmed. Otherwise, the expiry of an earlier lease could be mistaken for the
+    /// expiry of this one.
+    func startRenewal() {
+        guard !claimed.isEmpty else { return }
+        let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
+        core.withLock { $0.observer = observer }
+        trackHold(ObservedHold(recipe.client))
+        for index in claimed.indices {
+            let provenNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
+                switch end {
+                case .leaseEnded: self?.endEarly(.leaseExpired)
+                case .nodeDeleted: self?.loseItem(index)
+                }
+            }
+            core.withLock { $0.heartbeatNodes[index] = provenNode }
+        }
+        // The session may have ended before the observer was registered.
+        if case .ended(let code) = link { endEarly(LossReason(code)) }
+        if let limit = recipe.options.maximumHold { limitHold(to: limit) }
+    }
+
+    private func sessionChanged(_ event: Session.Event) {
+        switch event {
+        case .connected: notify(.restored)
+        case .suspended: notify(.suspended)
+        case .shuttingDown(.draining): break
+        case .shuttingDown(.closing): endEarly(.clientClosed)
+        case .ended(let code): endEarly(LossReason(code))
+        }
+    }
+
+    /// Waits until the session's lease has enough time left to start work.
+    ///
+    /// - Returns: The failure that prevented confirmation, or `nil` on success.
+    func confirm(by deadline: ContinuousClock.Instant) async -> RequestFailure? {
+        guard let first = claimed.first else { return nil }
+        while !session.leaseValidity.isValid(at: .now) {
+            if case .ended(let code) = session.connectionStatus { return RequestFailure(code) }
+            let limit = min(deadline, .now + session.timeout)
+            let result = await session.perform(.commit([.check(first.paths.marker, version: nil)]), deadline: limit)
+            if case .failure(let failure) = result, !failure.code.isTransient || .now >= deadline { return failure }
+            if session.leaseValidity.isValid(at: .now) { break }
+            guard ContinuousClock.now < deadline else { return RequestFailure(.requestTimedOut) }
+            do {
+                try await Task.sleep(for: session.timeout / 12)
+            } catch {
+                return RequestFailure(.cancelled)
+            }
+        }
+        return nil
+    }
+
+    /// Returns why the batch was lost, even if the loss has not been reported yet, or `nil` if it was not lost.
+    func lossByNow() -> LossReason? {
+        let (loss, isReleased) = withHoldState { ($0.loss, $0.isReleased) }
+        if loss != nil || isReleased { return loss }
+        guard ContinuousClock.now >= validUntil else { return nil }
+        // Record the expiry, so that the lease cannot appear valid again after one caller has seen it expire.
+        endEarly(.leaseExpired)
+        return withHoldState { $0.loss } ?? .leaseExpired
+    }
+
+    private func loseItem(_ index: Int) {
+        let event = ClaimEvent.itemLost(items[index].id)
+        let (streams, loss) = core.withLock { core -> ([HoldState<ClaimEvent>.Stream], HoldState<ClaimEvent>.Loss?) in
+            guard core.itemStates[index] == .held else { return ([], nil) }
+            core.itemStates[index] = .lost(.nodeDeleted)
+            core.heartbeatNodes[index] = nil
+            return (core.holdState.record(event), core.holdsAnyItem ? nil : core.holdState.recordLoss(.nodeDeleted))
+        }
+        for stream in streams { stream.yield(event) }
+        if let loss { handleLoss(loss) }
+    }
+
+    /// Notifies observers that the batch is lost, and schedules the removal of its claims for when the lease has ended.
+    private func handleLoss(_ loss: HoldState<ClaimEvent>.Loss) {
+        onRelease(session.delayShutdownForStoppingHolder())
+        stopRenewal()
+        loss.notify()
+        cleanUp(after: loss.reason, validUntil: validUntil) { $0.removeUnreleased() }
+    }
+
+    /// Removes all unreleased claims as unfinished, and returns how many there were. Later calls remove nothing.
+    @discardableResult
+    private func removeUnreleased() -> Int {
+        let pending = core.withLock { core in
+            defer { core.isForciblyReleased = true }
+            return core.pendingRemovals
+        }
+        ClaimRemoval.start(pending.map { removal(of: $0, cleanly: false) })
+        _ = markReleased()
+        return pending.count
+    }
+
+    /// Stops the heartbeats and removes the session observer. The observer is kept while a release is in flight,
+    /// because it is what makes a client shutdown wait.
+    func stopRenewal() {
+        let (observer, provenNodes) = core.withLock { core in
+            defer { core.heartbeatNodes = [:] }
+            return (core.releasesInFlight == 0 ? core.observer.take() : nil, core.heartbeatNodes)
+        }
+        if let observer { session.removeObserver(observer) }
+        for provenNode in provenNodes.values { session.stopMonitoring(provenNode) }
+    }
+}
+
+extension ClaimedBatch: HeldResource {
+    func withHoldState<R: Sendable>(_ body: (inout HoldState<ClaimEvent>) -> R) -> R {
+        core.withLock { body(&$0.holdState) }
+    }
+
+    func endEarly(_ reason: LossReason) {
+        let loss = core.withLock { core -> HoldState<ClaimEvent>.Loss? in
+            guard core.holdsAnyItem else { return nil }
+            for index in core.itemStates.indices where core.itemStates[index] == .held {
+                core.itemStates[index] = .lost(reason)
+            }
+            return core.holdState.recordLoss(reason)
+        }
+        if let loss { handleLoss(loss) }
+    }
+
+    func forceRelease(after limit: Duration) {
+        let count = removeUnreleased()
+        // The body may have finished in time even though its caller has not released the batch yet.
+        guard count > 0, withHoldState(\.bodyStage) != .ended else { return }
+        recipe.client.configuration.logger.report(
+            .error, "an owner exceeded maximumHold and did not stop; forcibly releasing its batch",
+            metadata: [
+                "zookeeper.lock.path": "\(path)", "zookeeper.lock.items": "\(count)",
+                "zookeeper.lock.limit": "\(limit)",
+            ])
+    }
+}

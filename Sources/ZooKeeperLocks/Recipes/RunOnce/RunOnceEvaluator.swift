@@ -1,0 +1,63 @@
+import ZooKeeper
+
+/// A snapshot of the result's znode.
+struct RunOnceSnapshot: Hashable, Sendable {
+    var record: RunOnceRecord?
+    /// The zxid and time of the write that produced this data.
+    var timestamp: ServerClock.WriteTimestamp
+    var version: Int32
+    /// Whether the znode contains another application's data.
+    var isForeign = false
+
+    /// The snapshot of a znode that does not exist.
+    static let missing = RunOnceSnapshot(record: nil, timestamp: .init(zxid: 0, time: 0), version: -1)
+
+    var exists: Bool { version >= 0 }
+    /// The ID of the transaction that wrote the data.
+    var zxid: Int64 { timestamp.zxid }
+
+    init(record: RunOnceRecord?, timestamp: ServerClock.WriteTimestamp, version: Int32) {
+        self.record = record
+        self.timestamp = timestamp
+        self.version = version
+    }
+
+    init(_ data: [UInt8], _ stat: Stat) {
+        self.init(
+            record: RunOnceRecord(data), timestamp: .init(zxid: stat.mzxid, time: stat.mtime), version: stat.version)
+        isForeign = record == nil && !RunOnceRecord.mayReplace(data)
+    }
+}
+
+/// Decides whether a caller uses the stored record or computes a new result.
+struct RunOnceEvaluator: Sendable {
+    enum Decision: Hashable, Sendable {
+        case value([UInt8])
+        /// The failure of a computation that ended while the caller waited.
+        case failure(String, by: Owner?)
+        /// There is no valid result, so the holder of the lock must compute one.
+        case compute
+    }
+
+    /// How long a result is valid, or `nil` if it does not expire.
+    var timeToLive: Duration?
+    /// The zxid of the record that the caller read first. Failures up to this zxid apply only to earlier callers.
+    var baseline: Int64
+
+    /// - Parameter isExpired: Whether the time to live has passed. It is ignored unless ``dependsOnTime(_:)`` returns
+    ///   `true`.
+    func decision(for snapshot: RunOnceSnapshot, isExpired: Bool) -> Decision {
+        switch snapshot.record?.kind {
+        case .value(let bytes): isExpired && dependsOnTime(snapshot) ? .compute : .value(bytes)
+        case .failure(let description) where snapshot.zxid > baseline: .failure(description, by: snapshot.record?.owner)
+        case .failure, .invalidated, nil: .compute
+        }
+    }
+
+    /// Returns whether the decision depends on the result's age. A caller that waited for a result accepts it
+    /// regardless of the time to live.
+    func dependsOnTime(_ snapshot: RunOnceSnapshot) -> Bool {
+        guard case .value = snapshot.record?.kind else { return false }
+        return timeToLive != nil && snapshot.zxid <= baseline
+    }
+}

@@ -1,0 +1,121 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperFaultKit
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+extension FaultTests {
+    /// Counts the round trips between a release and the next grant, over a connection so slow that all other costs are
+    /// negligible.
+    @Suite(.startsIdleServers, .serialized, .toleratesSchedulingDelay(upTo: .milliseconds(50))) struct Handovers {
+        private static let roundTrip = Duration.milliseconds(500)
+        private static let path = "/queue"
+
+        /// The kind of lock that a contender requests.
+        enum LockKind: Sendable {
+            case lock, twoLocks, read, write, permit
+
+            fileprivate func acquire(_ client: ZooKeeperClient) async throws -> Lease {
+                switch self {
+                case .lock: try await client.lock(path).acquire()
+                case .twoLocks: try await client.multiLock([path, "/other"]).acquire()
+                case .read: try await client.readWriteLock(path).readLock.acquire()
+                case .write: try await client.readWriteLock(path).writeLock.acquire()
+                case .permit: try await client.semaphore(path, permits: 1).acquire()
+                }
+            }
+        }
+
+        @Test(arguments: [LockKind.lock, .twoLocks]) func lockHandoverTakesOneRoundTrip(kind: LockKind) async throws {
+            #expect(try await roundTrips(Array(repeating: kind, count: 5)) == [1, 1, 1, 1])
+        }
+
+        /// The first holder did not wait, so it does not record its name in the parent znode. The third contender
+        /// therefore lists the queue, unless the second contender's record arrives first.
+        @Test func withZeroHoldTimeOnlySecondHandoverMayTakeTwoRoundTrips() async throws {
+            var counts = try await roundTrips(Array(repeating: .lock, count: 7), hold: .zero)
+            #expect(counts.remove(at: 1) <= 2)
+            #expect(counts == [1, 1, 1, 1, 1])
+        }
+
+        /// A writer may downgrade to a reader, and readers may release in any order.
+        @Test func writerListsQueueUnlessWaitingForSingleReader() async throws {
+            #expect(try await roundTrips([.write, .read, .write, .read]) == [1, 2, 1])
+            #expect(try await roundTrips([.read, .write]) == [1])
+            #expect(try await roundTrips([.write, .write]) == [2])
+        }
+
+        @Test func permitHandoverTakesTwoRoundTrips() async throws {
+            #expect(try await roundTrips([.permit, .permit]) == [2])
+        }
+
+        @Test func afterLongWaitOnlyNextLockWaiterSkipsQuorumWrite() async throws {
+            #expect(try await roundTrips([.lock, .lock, .lock], outlastingLeases: true) == [1, 2])
+            #expect(try await roundTrips([.write, .read], outlastingLeases: true) == [2])
+        }
+
+        /// Queues the contenders, each with its own client, and lets them hold the lock in turn.
+        ///
+        /// - Parameters:
+        ///   - hold: How long each contender holds the lock.
+        ///   - outlastingLeases: Whether the first contender holds the lock until the leases that the others obtained
+        ///     by joining the queue have expired.
+        /// - Returns: The number of round trips that each handover took.
+        private func roundTrips(
+            _ kinds: [LockKind], hold: Duration = roundTrip, outlastingLeases: Bool = false
+        ) async throws -> [Int] {
+            try await TestServer.withLongSessions { server, patient in
+                try await FaultProxy.with(to: server) { proxy in
+                    var configuration = patient.with(servers: proxy.connectString)
+                    if outlastingLeases { configuration.sessionTimeout = .seconds(10) }
+                    return try await withClients(kinds.count, configuration) { clients in
+                        let first = try await kinds[0].acquire(clients[0])
+                        var waiters: [Task<Lease, any Error>] = []
+                        for (kind, client) in zip(kinds, clients).dropFirst() {
+                            waiters.append(Task { try await kind.acquire(client) })
+                            try await waitForChildren(of: NodePath(Self.path), clients[0], count: waiters.count + 1)
+                        }
+                        if outlastingLeases { try await Task.sleep(for: clients[0].sessionTimeout) }
+                        await proxy.delay(Self.roundTrip / 2)
+                        // Responses arrive in order, so after these two reads the last contender has listed the queue
+                        // and set its watches.
+                        for _ in 0..<2 { _ = try await clients.last?.exists(.root) }
+                        let counts = try await handOver(first, to: waiters, hold: hold)
+                        print("round trips per handover for \(kinds.map { "\($0)" }): \(counts)")
+                        await proxy.pass()
+                        return counts
+                    }
+                }
+            }
+        }
+
+        private func handOver(_ first: Lease, to waiters: [Task<Lease, any Error>], hold: Duration) async throws
+            -> [Int]
+        {
+            var (holder, counts) = (first, [Int]())
+            for waiter in waiters {
+                try await Task.sleep(for: hold)
+                let (start, leaving) = (ContinuousClock.now, holder)
+                async let released: Void = leaving.release()
+                holder = try await waiter.value
+                // Round up slightly, because a request that the grant depends on may have been sent just before the
+                // release.
+                counts.append(Int((ContinuousClock.now - start) / Self.roundTrip + 0.3))
+                await released
+            }
+            await holder.release()
+            return counts
+        }
+
+        private func withClients(
+            _ count: Int, _ configuration: ZooKeeperClient.Configuration,
+            _ body: @Sendable ([ZooKeeperClient]) async throws -> [Int]
+        ) async throws -> [Int] {
+            guard count > 0 else { return try await body([]) }
+            return try await ZooKeeperClient.with(configuration) { client in
+                try await withClients(count - 1, configuration) { try await body([client] + $0) }
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+import ZooKeeper
+import ZooKeeperLocks
+
+/// A single operation, used to check that one version of this package can read what another version has stored.
+///
+/// The command prints its outcome and then keeps whatever it acquired until it is told to continue.
+///
+///     interop-worker SERVERS PATH COMMAND TEXT
+struct OneShotCommand {
+    enum Kind: String {
+        /// Acquires the read lock, using the text as both label and payload.
+        case read
+        /// Prints the queue entries.
+        case look
+        /// Acquires the lock, waits for a revocation request and prints its reason.
+        case heed
+        /// Sends a revocation request to the holder and prints the holder's label.
+        case revoke
+        /// Becomes the leader, using the text as its data.
+        case lead
+        /// Prints the leader's data.
+        case leader
+        /// Acquires one permit. The text is the total number of permits.
+        case permits
+        /// Acquires one stripe and prints its name. The text is the number of stripes.
+        case stripes
+        /// Claims an item and releases it as unfinished.
+        case claim
+        /// Prints the stored result, or stores and prints the text if there is none.
+        case once
+        /// Invalidates the stored result so that the next caller recomputes it.
+        case invalidate
+    }
+
+    private let servers: String
+    private let path: String
+    private let kind: Kind
+    private let text: String
+
+    init?(_ arguments: [String]) {
+        guard arguments.count == 5, let kind = Kind(rawValue: arguments[3]) else { return nil }
+        (servers, path, self.kind, text) = (arguments[1], arguments[2], kind, arguments[4])
+    }
+
+    func run() async throws {
+        try await ZooKeeperClient.with(InteropWorker.configuration(servers: servers)) { client in
+            await report("ready")
+            do {
+                try await run(client)
+            } catch LockError.permitsDisagree(_, _, let found) {
+                await report("there are \(found ?? 0)")
+            } catch LockError.stripesDisagree(_, _, let found) {
+                await report("there are \(found?.count ?? 0)")
+            }
+        }
+    }
+
+    /// Prints the outcome and waits for the signal to continue.
+    private func report(_ outcome: String) async {
+        await InteropWorker.reportAndWait(outcome)
+    }
+
+    private func run(_ client: ZooKeeperClient) async throws {
+        var options = DistributedLock.Options()
+        options.label = text
+        options.payload = Array(text.utf8)
+        switch kind {
+        case .read:
+            try await client.readWriteLock(path, options: options).readLock.withLock { _ in await report("holds") }
+        case .look:
+            let queue = try await client.queue(of: NodePath(path))
+            let entries = queue.entries.map { entry in
+                let payload = String(decoding: entry.owner?.payload ?? [], as: UTF8.self)
+                return "\(entry.claim) \(entry.owner?.label ?? "nobody") \(payload)"
+            }
+            await report(entries.joined(separator: ", "))
+        case .heed:
+            try await client.lock(path, options: options).withLock { lease in
+                await report("holds")
+                for await case .revocationRequested(let request) in lease.events {
+                    return await report("asked: \(request.reason ?? "")")
+                }
+            }
+        case .revoke:
+            let holder = try await client.lock(path).revoke(reason: text)
+            await report("asked \(holder?.owner?.label ?? "nobody")")
+        case .lead:
+            var options = LeaderElection.Options()
+            options.data = Array(text.utf8)
+            try await client.election(path, options: options).withLeadership { _ in await report("leads") }
+        case .leader:
+            let leader = try await client.election(path).leader()
+            await report(String(decoding: leader?.data ?? [], as: UTF8.self))
+        case .permits:
+            let semaphore = try client.semaphore(path, permits: Int(text) ?? 0)
+            let isFree: Void? = try await semaphore.withPermitsIfAvailable { _ in await report("holds") }
+            if isFree == nil { await report("none is free") }
+        case .stripes:
+            let lock = try client.stripedLock(path, stripes: Int(text) ?? 0)
+            let isFree: Void? = try await lock.withLockIfAvailable("row") { lease in
+                await report("holds \(lease.path.name)")
+            }
+            if isFree == nil { await report("taken") }
+        case .claim:
+            var options = BatchClaim.Options()
+            options.label = text
+            let batch = try await client.batchClaim(path, options: options).claim(["row"], upTo: 1)
+            await batch.release(cleanly: false)
+            let attempts = batch.items.map { "attempt \($0.attempt) after \($0.previousOwner?.label ?? "nobody")" }
+            await report(attempts.first ?? "taken")
+        case .once:
+            let result = try await client.runOnce(path).value { _ in Array(text.utf8) }
+            await report(String(decoding: result, as: UTF8.self))
+        case .invalidate:
+            try await client.runOnce(path).invalidate()
+            await report("done")
+        }
+    }
+}

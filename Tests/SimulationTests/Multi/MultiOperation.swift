@@ -1,0 +1,79 @@
+import ZooKeeper
+
+@testable import ZooKeeperLocks
+@testable import ZooKeeperTestKit
+
+/// A request sent by an acquisition attempt.
+struct MultiRequest {
+    var actor: Int
+    var entry: Int
+    var question: MultiOperation
+    var request: ServerRequest
+    /// For a request that deletes znodes at the head of their queues, the sequence numbers that those znodes consumed.
+    var releasedPositions: [Position] = []
+
+    struct Position: Hashable, Sendable {
+        var path: NodePath
+        var number: Int32
+        /// The last sequence number consumed. A multi-lock transaction consumes two in its first queue.
+        var last: Int32
+
+        init?(_ name: String, of queue: Int, _ paths: [NodePath], isGroup: Bool) {
+            guard let number = SequenceNumber(ofName: name)?.rawValue else { return nil }
+            (path, self.number) = (paths[queue], number)
+            last = isGroup && queue == 0 && paths.count > 1 ? number + 1 : number
+        }
+    }
+}
+
+/// The kinds of request that a client in ``MultiWorld`` sends to its server.
+enum MultiOperation: Hashable, Sendable {
+    /// A request for the queue at the given index. The index is `nil` for a single-lock machine.
+    case operation(Int?, QueueOperation)
+    case ofGroup(MultiLockMachine.MultiQueueRequest)
+    /// A watch that belongs to the client rather than to a state machine. See `UncontendedFastPath`.
+    case watchParent(NodePath, attempt: Int)
+
+    var isListing: Bool {
+        switch self {
+        case .operation(_, let operation): operation.isListing
+        case .ofGroup(.list): true
+        default: false
+        }
+    }
+
+    func request(_ paths: [NodePath], acl: [ACL] = [.open]) -> ServerRequest {
+        switch self {
+        case .operation(let queue, let operation): return operation.request(on: paths[queue ?? 0], .exclusive, acl: acl)
+        case .ofGroup(let question):
+            // Lock paths always get an open ACL.
+            let isParent = if case .createParent = question { true } else { false }
+            return ServerRequest(question.request(on: paths, .exclusive, .init(acl: isParent ? [.open] : acl)))
+        case .watchParent(let path, _): return .get(path, watch: true)
+        }
+    }
+
+    /// - Parameter isFirst: For a create request, whether the new znodes are known to be first in their queues.
+    func post(_ result: Result<Reply, RequestFailure>, session: Int64, count: Int, isFirst: Bool = false) -> MultiEvent?
+    {
+        switch self {
+        case .operation(let queue, let operation):
+            var answer = result.map { QueueResponse($0, in: session) }
+            if case .ofMachine(.createParents) = operation, result.isNodeExistsError { answer = .success(.done) }
+            guard let event = operation.event(answer, isFirst: isFirst) else { return nil }
+            return queue.map { .multi(.inQueue($0, event)) } ?? .queue(event)
+        case .ofGroup(let question):
+            var result = result
+            if case .createParent = question, result.isNodeExistsError { result = .success(.done) }
+            return .multi(question.event(result, in: session, count: count, isFirst: isFirst))
+        case .watchParent: return nil
+        }
+    }
+}
+
+extension Result<Reply, RequestFailure> {
+    /// Whether a create request failed because the znode already exists.
+    fileprivate var isNodeExistsError: Bool {
+        if case .failure(let failure) = self { failure.code == .nodeExists } else { false }
+    }
+}

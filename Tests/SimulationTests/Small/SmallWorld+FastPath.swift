@@ -1,0 +1,42 @@
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// Models how `Session` and `Contender` use `UncontendedFastPath`.
+extension SmallWorld {
+    mutating func submit(_ clientRequest: SmallRequest, _ client: Int) {
+        guard clients[client].isConnected else { return clients[client].parked.append(clientRequest) }
+        clients[client].outstanding.append(clientRequest)
+        clients[client].toServer.append(clientRequest)
+    }
+
+    /// Returns whether the request deletes a znode that is first in the queue, and records the pending deletion if so.
+    mutating func recordDeleteSent(_ number: Int, _ client: Int, _ operation: QueueOperation) -> Bool {
+        guard case .ofMachine(.delete(let name, _)) = operation, contestants[number].machine.firstNode?.string == name,
+            clients[client].fastPath != nil
+        else { return false }
+        clients[client].fastPath?.recordDeleteSent(sequence: Int32(Name(name).sequence))
+        return true
+    }
+
+    /// Updates the client's fast-path state from a response. Returns whether a newly created znode is known to be first
+    /// in the queue.
+    mutating func updateFastPath(
+        _ number: Int, _ clientRequest: SmallRequest, _ result: Result<QueueResponse, SmallPacket.Rejection>
+    )
+        -> Bool
+    {
+        switch (clientRequest.operation, result) {
+        case (.watchParent(let attempt), .success): clients[number].fastPath?.recordWatchSet(attempt)
+        case (.watchParent(let attempt), .failure): clients[number].fastPath?.recordWatchEnded(attempt)
+        case (.ofMachine(.create), .success(.created(let own))) where permits == nil:
+            let sequence = Int32(Name(own.name).sequence)
+            return clients[number].fastPath?.recordCreate(sequence: sequence, through: sequence) ?? false
+        case (.ofMachine(.delete(let name, _)), .success) where clientRequest.releasesHead:
+            clients[number].fastPath?.recordDelete(sequence: Int32(Name(name).sequence))
+            guard let attempt = clients[number].fastPath?.requestWatchIfNeeded() else { break }
+            submit(SmallRequest(contender: 0, entry: 0, operation: .watchParent(attempt: attempt)), number)
+        default: break
+        }
+        return false
+    }
+}

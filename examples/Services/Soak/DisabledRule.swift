@@ -1,0 +1,38 @@
+import ArgumentParser
+
+#if DEBUG
+@testable import ZooKeeperLocks
+#else
+import ZooKeeperLocks
+#endif
+
+/// A safety rule to disable, in order to verify that the soak test detects the resulting violations.
+enum DisabledRule: String, Codable, CaseIterable, ExpressibleByArgument {
+    /// The database accepts every write, regardless of its token.
+    case tokens
+    /// A waiter takes the lock when its predecessor leaves, even if the predecessor was only waiting.
+    case order
+    /// Readers acquire the lock while a writer holds it.
+    case writers
+    /// A worker that shuts down closes its client immediately, while its holders are still working.
+    case shutdown
+
+    /// Lock options with this rule disabled.
+    var options: DistributedLock.Options {
+        var options = DistributedLock.Options()
+        #if DEBUG
+        options.injectedBugs.grantsOnAnyDeletion = self == .order
+        options.injectedBugs.letsReadersOvertakeWriters = self == .writers
+        #endif
+        return options
+    }
+
+    /// Whether this build can disable the rule. The locks' own rules can be disabled only in debug builds.
+    var isPossible: Bool {
+        #if DEBUG
+        true
+        #else
+        self == .tokens || self == .shutdown
+        #endif
+    }
+}
