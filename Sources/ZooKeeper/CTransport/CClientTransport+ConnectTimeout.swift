@@ -120,9 +120,9 @@ extension CClientTransport {
         let server = c.zoo_get_current_server(pointer).map { String(cString: $0) }
         if let server { inbox.failures.record(ETIMEDOUT, at: server) }
         let unresponsive = server.map(HostResolver.address(of:))
-        let (addresses, patience) = (handle.hosts.addresses, handle.connectTimeoutPolicy)
+        let (addresses, policy) = (handle.hosts.addresses, handle.connectTimeoutPolicy)
         // The C client starts with the first address in a new list.
         connect(to: addresses.filter { $0 != unresponsive } + addresses.filter { $0 == unresponsive }, &handle)
-        handle.connectTimeoutPolicy = patience
+        handle.connectTimeoutPolicy = policy
     }
 }

@@ -72,7 +72,7 @@ extension SessionKeeper {
         guard probe.connectionStatus == .connected, probe.epoch == connection else { return }
         probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { [weak self] result in
             guard let self else { return }
-            if result.isAnswer { return expireIfStillRejected(session, epoch, with: probe, connection) }
+            if result.isResponse { return expireIfStillRejected(session, epoch, with: probe, connection) }
             TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self] in
                 self?.verifyProbe(probe, connection, for: session, epoch)
             }
@@ -113,7 +113,7 @@ extension SessionKeeper {
 }
 
 extension RequestResult {
-    fileprivate var isAnswer: Bool {
+    fileprivate var isResponse: Bool {
         switch self {
         case .success: true
         case .failure(let failure): failure.code.isServerResponse

@@ -32,10 +32,10 @@ enum Mutation: String, CaseIterable, Sendable {
     var injectedBugs: SimulationBugs {
         var rules = SimulationBugs()
         switch self {
-        case .confirmedLeaseFromOneWrite: rules.lease.isSingleWriteBugDisabled = false
-        case .replyTimeInsteadOfStart: rules.lease.isResponseTimeBugDisabled = false
-        case .readsAsProof: rules.lease.isReadAsWriteBugDisabled = false
-        case .noRelayAllowance: rules.lease.isInstantRelayBugDisabled = false
+        case .confirmedLeaseFromOneWrite: rules.lease.confirmsAfterOneWrite = true
+        case .replyTimeInsteadOfStart: rules.lease.countsFromResponseTime = true
+        case .readsAsProof: rules.lease.treatsReadsAsWrites = true
+        case .noRelayAllowance: rules.lease.assumesInstantRelay = true
         case .grantOnAnyDeletionOfThePredecessor: rules.queue.grantsOnAnyDeletion = true
         case .grantFromBeforeTheReconnect: rules.queue.trustsWatchesOfOldConnections = true
         case .adoptTheOldSessionsNode:

@@ -41,20 +41,20 @@
 /// stall, this happened in 2 of 1,000 schedules. It can also happen if the machine's clock stops. Fencing tokens
 /// protect against these cases.
 package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendable where Instant.Duration == Duration {
-    /// Deliberate bugs for mutation testing. Every switch is `true` in production, and setting one to `false` injects
-    /// its bug. The simulation injects each bug to show that the corresponding safeguard is necessary.
+    /// Deliberate bugs for mutation testing. All switches are off in production. The simulation injects each bug to
+    /// show that the corresponding safeguard is necessary.
     package struct InjectedBugs: Hashable, Sendable {
-        /// Bug when `false`: confirms a lease with a single quorum write instead of two that are spaced apart.
-        package var isSingleWriteBugDisabled = true
-        /// Bug when `false`: measures the lease from when a response arrived, which may have been delayed, instead of
+        /// Confirms a lease with a single quorum write instead of two that are spaced apart.
+        package var confirmsAfterOneWrite = false
+        /// Measures the lease from when a response arrived, which may have been delayed, instead of
         /// from when the request was sent.
-        package var isResponseTimeBugDisabled = true
-        /// Bug when `false`: treats reads as quorum writes, although a follower that the leader has dropped still
+        package var countsFromResponseTime = false
+        /// Treats reads as quorum writes, although a follower that the leader has dropped still
         /// responds to reads.
-        package var isReadAsWriteBugDisabled = true
-        /// Bug when `false`: counts an activity immediately instead of after ``LeaseClock/relayAllowance``, although
+        package var treatsReadsAsWrites = false
+        /// Counts an activity immediately instead of after ``LeaseClock/relayAllowance``, although
         /// the follower relays it only at the leader's next ping.
-        package var isInstantRelayBugDisabled = true
+        package var assumesInstantRelay = false
 
         package init() {}
         package static var none: Self { Self() }
@@ -90,8 +90,8 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
         init(_ timeout: Duration, _ configuration: Configuration, _ injectedBugs: InjectedBugs) {
             relayAllowance =
-                injectedBugs.isInstantRelayBugDisabled
-                ? min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4) : .zero
+                injectedBugs.assumesInstantRelay
+                ? .zero : min(configuration.tick.map { $0 / 2 } ?? timeout / 4, timeout / 4)
             writeSpacing = timeout / 12
             provisionalAllowance = relayAllowance + writeSpacing
             half = timeout / 2
@@ -182,11 +182,11 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
     ///     wait for a second quorum write, while a session whose lease had expired would need only one. Pass zero while
     ///     a grant is held, so that the holder relies on the confirmed lease for as long as it lasts.
     package mutating func recordResponse(
-        from start: Instant, to end: Instant, isQuorumWrite: Bool, minimumRemaining least: Duration = .zero
+        from start: Instant, to end: Instant, isQuorumWrite: Bool, minimumRemaining: Duration = .zero
     ) {
         guard isConnected, start <= end else { return }
-        let start = injectedBugs.isResponseTimeBugDisabled ? start : end
-        if isQuorumWrite || !injectedBugs.isReadAsWriteBugDisabled { recordQuorumWrite(start, end, least) }
+        let start = injectedBugs.countsFromResponseTime ? end : start
+        if isQuorumWrite || injectedBugs.treatsReadsAsWrites { recordQuorumWrite(start, end, minimumRemaining) }
         Self.keep(RoundTrip(start: start, end: end), in: &activities, for: timeout, resolution: intervals.resolution)
     }
 
@@ -197,7 +197,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
         }
         let latestEnd = start.rewound(by: writeSpacing)
         let first = quorumWrites.last { $0.end <= latestEnd }
-        let verifiedStart = injectedBugs.isSingleWriteBugDisabled ? first?.start : start
+        let verifiedStart = injectedBugs.confirmsAfterOneWrite ? start : first?.start
         if let confirmed = latest(endedBy: verifiedStart?.rewound(by: relayAllowance)) {
             confirmedBase = max(confirmedBase ?? confirmed, confirmed)
             confirmedUntil = max(confirmedUntil ?? confirmed, confirmed.advanced(by: intervals.lifetime))

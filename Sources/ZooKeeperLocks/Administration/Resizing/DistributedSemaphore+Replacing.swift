@@ -25,17 +25,17 @@ extension DistributedSemaphore {
     /// - Parameters:
     ///   - path: The path of the semaphore.
     ///   - permits: The new number of permits, up to 99,999,999.
-    ///   - former: The previous number of permits.
+    ///   - previous: The previous number of permits.
     ///   - client: The client whose session owns the contenders' znodes.
     ///   - options: The options that apply to every contender.
     /// - Throws: The same errors as ``init(_:permits:client:options:)``.
     public init(
-        _ path: NodePath, permits: Int, replacing former: Int, client: ZooKeeperClient, options: Options = Options()
+        _ path: NodePath, permits: Int, replacing previous: Int, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
         // Validate the previous number in the same way as the new one.
-        _ = try Self(path, permits: former, client: client, options: options)
+        _ = try Self(path, permits: previous, client: client, options: options)
         try self.init(path, permits: permits, client: client, options: options)
-        if former != permits { transition = PermitTransition(to: permits, from: former) }
+        if previous != permits { transition = PermitTransition(to: permits, from: previous) }
     }
 }
 
@@ -45,9 +45,9 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument` or `invalidACL`.
     public func semaphore(
-        _ path: String, permits: Int, replacing former: Int, options: DistributedSemaphore.Options = .init()
+        _ path: String, permits: Int, replacing previous: Int, options: DistributedSemaphore.Options = .init()
     ) throws(ZooKeeperError) -> DistributedSemaphore {
         try DistributedSemaphore(
-            NodePath(path), permits: permits, replacing: former, client: self, options: options)
+            NodePath(path), permits: permits, replacing: previous, client: self, options: options)
     }
 }

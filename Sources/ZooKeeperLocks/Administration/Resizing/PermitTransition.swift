@@ -26,14 +26,14 @@ final class PermitTransition: Sendable {
     }
 
     private let permits: Int
-    private let former: Int
+    private let previous: Int
     private let state: Locked<State>
 
-    init(to permits: Int, from former: Int) {
+    init(to permits: Int, from previous: Int) {
         self.permits = permits
-        self.former = former
+        self.previous = previous
         // If the path does not exist yet, create it with the previous number, because old clients may still join.
-        state = Locked(State(stored: former))
+        state = Locked(State(stored: previous))
     }
 
     /// - Parameter queue: The queue, configured to request `count` permits out of the new total.
@@ -65,7 +65,7 @@ final class PermitTransition: Sendable {
                 await lease.release()
             } catch {
                 guard case .permitsDisagree(_, _, let found) = error else { throw error }
-                guard let found, found != stored, found == permits || found == former else {
+                guard let found, found != stored, found == permits || found == previous else {
                     throw .permitsDisagree(queue.path, expected: permits, found: found)
                 }
                 state.withLock { $0 = State(stored: found) }
@@ -81,7 +81,7 @@ final class PermitTransition: Sendable {
     private func storedPermits(_ queue: LockQueue, _ retry: RetryDeadline) async throws(LockError) -> Int? {
         try await retry.perform(on: queue.path) { () async throws(ZooKeeperError) in
             guard let data = try await queue.client.getIfExists(queue.path)?.data, !data.isEmpty else {
-                return former
+                return previous
             }
             return ParentData(data).permits
         }

@@ -14,16 +14,16 @@ extension StripedLock {
     /// - Parameters:
     ///   - path: The parent path of the stripes.
     ///   - stripes: The new number of stripes, up to ``maximumStripes``.
-    ///   - former: The previous number of stripes.
+    ///   - previous: The previous number of stripes.
     ///   - client: The client whose session owns the contenders' znodes.
     ///   - options: The options that apply to every contender.
     /// - Throws: The same errors as ``init(_:stripes:client:options:)``.
     public init(
-        _ path: NodePath, stripes: Int, replacing former: Int, client: ZooKeeperClient, options: Options = Options()
+        _ path: NodePath, stripes: Int, replacing previous: Int, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
-        let old = try Self(path, stripes: former, client: client, options: options)
+        let old = try Self(path, stripes: previous, client: client, options: options)
         try self.init(path, stripes: stripes, client: client, options: options)
-        if former != stripes { transition = StripeTransition(to: layout, from: old.layout) }
+        if previous != stripes { transition = StripeTransition(to: layout, from: old.layout) }
     }
 }
 
@@ -33,10 +33,10 @@ final class StripeTransition: Sendable {
     private let layouts: [StripeLayout]
     private let stored: Locked<StripeLayout>
 
-    init(to layout: StripeLayout, from former: StripeLayout) {
-        layouts = [layout, former]
+    init(to layout: StripeLayout, from previous: StripeLayout) {
+        layouts = [layout, previous]
         // If the path does not exist yet, create it with the previous layout, because old clients may still join.
-        stored = Locked(former)
+        stored = Locked(previous)
     }
 
     var current: StripeLayout { stored.withLock { $0 } }
@@ -57,8 +57,8 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath` or `invalidArgument`.
     public func stripedLock(
-        _ path: String, stripes: Int, replacing former: Int, options: StripedLock.Options = .init()
+        _ path: String, stripes: Int, replacing previous: Int, options: StripedLock.Options = .init()
     ) throws(ZooKeeperError) -> StripedLock {
-        try StripedLock(NodePath(path), stripes: stripes, replacing: former, client: self, options: options)
+        try StripedLock(NodePath(path), stripes: stripes, replacing: previous, client: self, options: options)
     }
 }

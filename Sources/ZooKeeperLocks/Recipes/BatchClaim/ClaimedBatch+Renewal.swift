@@ -14,13 +14,13 @@ extension ClaimedBatch {
         core.withLock { $0.observer = observer }
         trackHold(ObservedHold(recipe.client))
         for index in claimed.indices {
-            let provenNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
+            let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
                 case .leaseEnded: self?.endEarly(.leaseExpired)
                 case .nodeDeleted: self?.loseItem(index)
                 }
             }
-            core.withLock { $0.heartbeatNodes[index] = provenNode }
+            core.withLock { $0.heartbeatNodes[index] = monitoredNode }
         }
         // The session may have ended before the observer was registered.
         if case .ended(let code) = link { endEarly(LossReason(code)) }
@@ -103,12 +103,12 @@ extension ClaimedBatch {
     /// Stops the heartbeats and removes the session observer. The observer is kept while a release is in flight,
     /// because it is what makes a client shutdown wait.
     func stopRenewal() {
-        let (observer, provenNodes) = core.withLock { core in
+        let (observer, monitoredNodes) = core.withLock { core in
             defer { core.heartbeatNodes = [:] }
             return (core.releasesInFlight == 0 ? core.observer.take() : nil, core.heartbeatNodes)
         }
         if let observer { session.removeObserver(observer) }
-        for provenNode in provenNodes.values { session.stopMonitoring(provenNode) }
+        for monitoredNode in monitoredNodes.values { session.stopMonitoring(monitoredNode) }
     }
 }
 

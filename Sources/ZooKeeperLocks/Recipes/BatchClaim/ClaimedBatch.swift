@@ -217,13 +217,15 @@ public final class ClaimedBatch: Sendable {
     /// Marks the items as released and returns the removals to start. Items that were already released are skipped.
     private func startRelease(_ indices: [Int], _ isClean: CleanReleaseCheck) -> [ClaimRemoval] {
         let loss = lossByNow()
-        let (removals, provenNodes, holdsNothing, holdHasEnded) = core.withLock { core in
+        let (removals, monitoredNodes, holdsNothing, holdHasEnded) = core.withLock { core in
             var removals: [ClaimRemoval] = []
-            var provenNodes: [Session.MonitoredNodeID] = []
+            var monitoredNodes: [Session.MonitoredNodeID] = []
             for index in indices where core.itemStates[index] != .released {
                 let isLost = core.itemStates[index] != .held || loss != nil
                 core.itemStates[index] = .released
-                if let provenNode = core.heartbeatNodes.removeValue(forKey: index) { provenNodes.append(provenNode) }
+                if let monitoredNode = core.heartbeatNodes.removeValue(forKey: index) {
+                    monitoredNodes.append(monitoredNode)
+                }
                 if core.isForciblyReleased { continue }
                 removals.append(removal(of: index, cleanly: isClean(index, isLost)))
             }
@@ -231,9 +233,9 @@ public final class ClaimedBatch: Sendable {
             // After the whole batch is lost, keep the hold open until every item is released, because the remaining
             // items may have to be forcibly released if the owner is stuck.
             let holdHasEnded = core.holdState.loss == nil ? !core.holdsAnyItem : core.isAllReleased
-            return (removals, provenNodes, !core.holdsAnyItem, holdHasEnded)
+            return (removals, monitoredNodes, !core.holdsAnyItem, holdHasEnded)
         }
-        for provenNode in provenNodes { session.stopMonitoring(provenNode) }
+        for monitoredNode in monitoredNodes { session.stopMonitoring(monitoredNode) }
         if holdsNothing { stopRenewal() }
         if holdHasEnded { _ = markReleased() }
         return removals

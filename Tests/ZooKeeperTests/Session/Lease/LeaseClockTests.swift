@@ -188,10 +188,10 @@ import Testing
         }
         var broken = LeaseClock<Moment>.InjectedBugs.none
         switch bug {
-        case 0: broken.isSingleWriteBugDisabled = false
-        case 1: broken.isResponseTimeBugDisabled = false
-        case 2: broken.isReadAsWriteBugDisabled = false
-        default: broken.isInstantRelayBugDisabled = false
+        case 0: broken.confirmsAfterOneWrite = true
+        case 1: broken.countsFromResponseTime = true
+        case 2: broken.treatsReadsAsWrites = true
+        default: broken.assumesInstantRelay = true
         }
         #expect(until(broken) > until(.none))
     }
