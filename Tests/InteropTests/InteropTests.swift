@@ -71,7 +71,8 @@ struct InteropTests {
 }
 
 @Suite struct InteropTableTests {
-    /// If this test fails, regenerate the table with `INTEROP_TABLE=write swift test --filter InteropTests`.
+    /// If this test fails, regenerate the table with
+    /// `INTEROP_TABLE=write ZOOKEEPER_LOCKS_TESTS=all swift test --filter InteropTests`.
     @Test(.disabled(if: InteropTable.shouldRegenerate, "the table is being regenerated"))
     func readmeListsAllTestedPairings() throws {
         #expect(try InteropTable.documented() == InteropTable.known)
