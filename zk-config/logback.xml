@@ -1,5 +1,5 @@
-<!-- For servers that log with logback, as those of Apache's archives from 3.8 on do. Without a configuration it would write several lines for
-     each request. -->
+<!-- Logging for servers that use logback, as Apache's builds of ZooKeeper 3.8 and later do. Without a configuration,
+     logback writes several lines for every request. -->
 <configuration>
   <appender name="console" class="ch.qos.logback.core.ConsoleAppender">
     <encoder>

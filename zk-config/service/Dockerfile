@@ -1,29 +1,29 @@
 # syntax=docker/dockerfile:1
 
-# An image for a service that uses the library. From the top of this repository, with one of its demonstrations:
+# Builds an image for a service that uses the library. To build one of the demos, run this from the repository root:
 #
 #     docker build -f zk-config/service/Dockerfile --build-arg PRODUCT=leader-election -t candidate .
 #
-# For a service of yours, copy this file and Dockerfile.dockerignore into its package. See ../README.md.
+# For your own service, copy this file and Dockerfile.dockerignore into its package. See ../README.md.
 
 FROM swift:6.3-bookworm AS build
-# The headers of ZooKeeper's C client.
+# Install the headers of ZooKeeper's C client.
 RUN apt-get update && apt-get install -y --no-install-recommends libzookeeper-mt-dev && rm -rf /var/lib/apt/lists/*
 WORKDIR /source
 COPY . .
-# The name of an executable product of the package.
+# The executable product to build.
 ARG PRODUCT=leader-election
 RUN swift build -c release --product "$PRODUCT" --static-swift-stdlib \
     && install -D "$(swift build -c release --show-bin-path)/$PRODUCT" /result/service
 
-# The same Debian as above, so that the C library fits.
+# Use the same Debian release as the build stage, so that the system libraries match.
 FROM debian:bookworm-slim
-# Opened when the service starts, so nothing else asks for it.
+# The service loads the C client at run time, so the executable does not list it as a dependency.
 RUN apt-get update && apt-get install -y --no-install-recommends libzookeeper-st2 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /result/service /usr/local/bin/service
-# By number, since Kubernetes cannot tell from a name whether it is root's.
+# Use a numeric ID, because Kubernetes cannot verify runAsNonRoot from a user name.
 USER 65534:65534
-# The service lets its holders finish, ends its session and exits, so that the next holder elsewhere begins at once.
+# On SIGTERM, the service should let its holders finish and close its session, which hands its locks over immediately.
 STOPSIGNAL SIGTERM
-# Without a shell, which would not pass the signal on.
+# Start the service directly, because a shell would not forward the signal.
 ENTRYPOINT ["/usr/local/bin/service"]
