@@ -115,6 +115,7 @@ let package = Package(
         // Examples for users to copy. `EverydayTests` runs them.
         .target(
             name: "Everyday", dependencies: ["ZooKeeper", "ZooKeeperLocks"], path: "examples/Everyday",
+            exclude: ["README.md"],
             swiftSettings: baseSettings
         ),
         // Helpers shared by the test targets.

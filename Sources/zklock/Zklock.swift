@@ -23,7 +23,7 @@ struct Zklock: ParsableCommand {
 
             Specify the servers with --servers or ZKLOCK_SERVERS. The default is localhost:2181.
             """,
-        version: "zklock 0.1.0-dev",
+        version: "zklock 0.3.0-dev",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
             WaitCommand.self, RevokeCommand.self, BreakCommand.self, ChangeCommand.self, CreateRootCommand.self,

@@ -31,7 +31,7 @@ def _draw(axes, curves, label, title, y_label):
     for name, points in curves.items():
         sizes = [size for size, _ in points]
         emphasis = {"linewidth": 2.5, "color": "black"} if name == "ours" else {"linewidth": 1.3}
-        axes.plot(sizes, [row["median"] for _, row in points], marker="o", markersize=4, label=name, **emphasis)
+        axes.plot(sizes, [row["median"] for _, row in points], marker="o", markersize=4, label="this package" if name == "ours" else name, **emphasis)
     axes.set(xscale="log", yscale="log", xlabel=label, ylabel=y_label, title=title)
     axes.grid(True, which="both", alpha=0.25)
     axes.legend(fontsize=8)
@@ -46,13 +46,13 @@ def draw(summary, stem):
     if queues:
         figure, all_axes = pyplot.subplots(1, len(queues), figsize=(6 * len(queues), 4.5), squeeze=False)
         for axes, (group, held, curves) in zip(all_axes[0], queues):
-            _draw(axes, curves, "contenders in the queue", f"{group}: hand-over, {held}", "µs from release to grant")
+            _draw(axes, curves, "contenders in the queue", f"Handover latency with {held}", "µs from release to grant")
         files.append(_save(figure, f"{stem}-latency-by-depth.png"))
     rates = _curves(summary, "W4", _size("W4"))
     # One size makes no curve.
     if any(len(points) > 1 for points in rates.values()):
         figure, axes = pyplot.subplots(figsize=(6, 4.5))
-        _draw(axes, rates, "clients, each with a lock of its own, over one session", "W4: throughput", "cycles a second")
+        _draw(axes, rates, "clients, each with a lock of its own, over one session", "Throughput", "acquire and release cycles per second")
         files.append(_save(figure, f"{stem}-throughput-by-clients.png"))
     return files
 
