@@ -35,4 +35,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -q && apt-get install -qy --no-install-recommends python3 python3-venv
+      - name: Check the workflows
+        if: matrix.stage == 'lint'
+        uses: docker://rhysd/actionlint:1.7.7
       - run: .ci/run ${{ matrix.stage }}

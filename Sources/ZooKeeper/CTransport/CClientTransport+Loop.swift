@@ -151,7 +151,8 @@ extension CClientTransport {
         }
         var pause = Duration.seconds(wait.tv_sec) + .microseconds(wait.tv_usec)
         if let remaining = enforceConnectTimeout(pointer, &handle) { pause = min(pause, remaining) }
-        // After the last server in its list, the C client pauses for 1/60 of the session timeout, up to 10 s.
+        // After the last server in its list, the C client pauses for 1/60 of the session timeout, up to 10 s. Cap that
+        // pause at 1 s.
         if succeeded, handle.socket < 0 { pause = min(pause, .seconds(1)) }
         // After a failure, the C client may request no delay, however often it has failed. Enforce one, unless an
         // established connection was just lost.

@@ -6,6 +6,9 @@ import Locking
 /// With the C client's single-threaded build, this thread performs all I/O. The multi-threaded build has two threads
 /// for each session, and a response wakes both in turn before it reaches this thread. Those wakeups take longer than
 /// all of the client's other computation for a contended lock.
+///
+/// Users' tasks never run on this thread, although resuming them here would save a thread switch on each handover. A
+/// task that blocked would stall every session in the process, and all their leases would expire.
 final class EventLoop: Sendable {
     static let shared = EventLoop()
 

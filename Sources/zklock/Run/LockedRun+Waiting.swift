@@ -153,7 +153,8 @@ extension LockedRun {
     /// is possible that no other client is running the job.
     private func notObtained(ahead: Int?, holder: Holder?) -> RunOutcome {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
-        // A `--try` run reaches this point only after a response from the servers.
+        // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
+        // conflict.
         let isConflict = plan.timeout == .zero || hasWaited && client?.state == .connected
         if plan.conflictExitCode == 0, !isConflict {
             reporter.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")

@@ -89,7 +89,7 @@ extension View.Shelf {
     init(_ queue: QueueSnapshot) {
         path = queue.path.string
         self.queue = queue.entries.prefix(View.longest).map {
-            View.Buyer(id: String($0.node.name), name: $0.owner?.label ?? "unknown")
+            View.Buyer(id: String($0.node.name), name: $0.owner?.label ?? "somebody")
         }
         more = max(0, queue.entries.count - View.longest)
     }

@@ -19,8 +19,8 @@ extension Session {
         /// this size in bytes. The rest of the budget is reserved for essential watches.
         static let watchBudget = WatchTable.byteBudget / 4
         fileprivate static let maximumCount = 1024
-        /// How long the fast path remains available after the session leaves a queue. For a contender that returns
-        /// later, it would save the servers almost nothing, and other clients have had time to join the queue.
+        /// How long the fast path remains available after the session leaves a queue. After this time, the fast path
+        /// saves the servers almost nothing, and other clients may have joined the queue.
         fileprivate static let maximumIdleTime = Duration.milliseconds(200)
 
         /// Records that the connection was lost, and returns the watches to unsubscribe from.

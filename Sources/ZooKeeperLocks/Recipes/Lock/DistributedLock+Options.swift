@@ -25,7 +25,7 @@ extension DistributedLock {
         /// configuration specifies `tickTime`, leases are longer, and you should assume a total tolerance of only 1/12
         /// of the session timeout.
         ///
-        /// Confirmation takes about 1/12 of the session timeout (0.83 s by default). It adds no delay for a contender
+        /// Confirmation takes about 1/12 of the session timeout (1 s by default). It adds no delay for a contender
         /// that has already been next in line for a plain lock for that long.
         public var waitsForConfirmedLease = false
         /// The maximum time for which one holder may keep the lock, or `nil` for no limit. Must be at least one second.

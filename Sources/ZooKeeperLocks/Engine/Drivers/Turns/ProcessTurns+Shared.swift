@@ -64,7 +64,8 @@ extension ProcessTurns {
         fileprivate var address: UInt { UInt(bitPattern: ObjectIdentifier(self)) }
     }
 
-    /// The registry of live shares. Each share retains its client, so no other client can reuse that identifier.
+    /// The registry of live shares. Each share retains its client, so the client identifier in its key cannot be
+    /// reused.
     private static let all = Locked<[Key: Reference]>([:])
 
     /// Returns the share for a lock that uses `lockQueue`, or `nil` if the lock has strict fairness.
