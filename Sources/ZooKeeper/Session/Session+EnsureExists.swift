@@ -7,17 +7,20 @@ extension Session {
     /// A queue needs the `read` and `create` permissions. If `acl` does not grant both, this method fails with
     /// `invalidACL` before creating anything.
     ///
-    /// - Parameter first: The topmost znode that `acl` applies to, or `nil` to apply it only to `path`.
+    /// - Parameters:
+    ///   - mode: The mode of `path` itself. Its parents are always containers.
+    ///   - first: The topmost znode that `acl` applies to, or `nil` to apply it only to `path`.
     package func ensureExists(
         _ path: NodePath,
         data: [UInt8],
+        mode: CreateMode = .container,
         acl: [ACL],
         from first: NodePath? = nil,
         deadline: ContinuousClock.Instant,
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
-        let request = Request.create(path, data: data, mode: CreateMode.container.adjusted(for: path), acl: acl)
+        let request = Request.create(path, data: data, mode: mode.adjusted(for: path), acl: acl)
         submit(request, deadline: deadline) { [self] result in
             switch result {
             case .success:
@@ -29,7 +32,8 @@ extension Session {
                     guard let createChrootParents else { return handler(.failure(.chrootMissing)) }
                     Task { [self] in
                         if let failure = await createChrootParents(deadline) { return handler(.failure(failure)) }
-                        ensureExists(path, data: data, acl: acl, from: first, deadline: deadline, handler: handler)
+                        ensureExists(
+                            path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, handler: handler)
                     }
                     return
                 }
@@ -38,7 +42,8 @@ extension Session {
                     parent, data: [], acl: isFirst ? [.open] : acl, from: isFirst ? nil : first, deadline: deadline
                 ) { [self] result in
                     guard case .success = result else { return handler(result) }
-                    ensureExists(path, data: data, acl: acl, from: first, deadline: deadline, handler: handler)
+                    ensureExists(
+                        path, data: data, mode: mode, acl: acl, from: first, deadline: deadline, handler: handler)
                 }
             case .failure(let failure):
                 handler(.failure(failure.requiringPermission("create", on: path.parent)))

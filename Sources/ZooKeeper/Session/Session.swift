@@ -1,4 +1,4 @@
-import Locking
+package import Locking
 import Logging
 
 /// One ZooKeeper session, with its pending requests, its watches and its connection state.
@@ -73,6 +73,8 @@ package final class Session: Sendable {
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
     package let localHandoff = LocalHandoff()
+    /// State that the recipes keep for this session. It must not retain the session.
+    package let attachment = Locked<(any AnyObject & Sendable)?>(nil)
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateConnectionEvent = Latch()
     /// Resolved when the C handle is closed.

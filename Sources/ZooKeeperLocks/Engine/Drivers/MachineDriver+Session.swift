@@ -144,6 +144,7 @@ extension MachineDriver {
 
     /// Drops the references to the session and the contender after the contender has left the queue.
     func end() {
+        leaveKeys()
         let (contender, entry, observer, sessionWait, watches, listWatches) = withCore { core in
             defer {
                 (core.contender, core.entry, core.observer, core.sessionWait) = (nil, nil, nil, nil)

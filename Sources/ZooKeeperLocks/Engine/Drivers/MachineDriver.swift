@@ -79,6 +79,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// machine.
     var bufferedEvents: [Session.Event]?
     var observer: Session.ObserverID?
+    /// The session in which the contender has registered the keys of a keyed lock.
+    var keySession: Session?
     /// The contender's registration for the next session, if the client had no session.
     var sessionWait: ZooKeeperClient.SessionWait?
     /// All znode watches requested in this session. They are all kept until the contender ends, because a later watch

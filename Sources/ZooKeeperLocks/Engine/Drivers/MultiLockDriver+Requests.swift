@@ -78,6 +78,8 @@ extension MultiLockDriver {
         var contents = nodeContents
         contents.record = Owner.record(configuration)
         let request = queueRequest.request(on: paths, lockQueue.policy, contents)
+        joinKeys(entry)
+        createKeyPaths(entry)
         entry.session.submit(request, deadline: deadline) { [self] result in
             let result = result.mapError { failure in
                 // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
@@ -103,7 +105,7 @@ extension MultiLockDriver {
                 ensureExists(path, ParentData.empty, entry) { entry.post(.parentCreated(step: step, queue: queue, $0)) }
             }
         }
-        guard let stripes else { return createAll() }
+        guard let stripes else { return withKeyedParent(entry, createAll) }
         ensureExists(stripes.path, stripes.layout.data, entry) { [paths] result in
             if case .success = result { return createAll() }
             for queue in paths.indices { entry.post(.parentCreated(step: step, queue: queue, result)) }

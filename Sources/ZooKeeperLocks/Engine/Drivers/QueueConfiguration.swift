@@ -29,7 +29,14 @@ struct QueueConfiguration: Sendable {
     var bodyIsService = false
     /// Whether the parent of the queue's path belongs to the same recipe, and is therefore created with the same ACL.
     var isWithinRecipe = false
+    /// The path of the keyed lock that this queue belongs to, if any.
+    var keyedParent: NodePath?
     var injectedBugs = InjectedBugs.none
+
+    /// The policy of an exclusive lock with these settings.
+    var exclusivePolicy: QueuePolicy {
+        QueuePolicy(claim: .exclusive, naming: naming, pathIsTemporary: keyedParent != nil)
+    }
 
     /// Checks the settings and the path of a recipe.
     ///

@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 /// Sends the machine's requests to the server and posts the responses. ``QueueMachine/QueueRequest`` defines each
@@ -5,23 +6,25 @@ import ZooKeeper
 extension QueueDriver {
     func send(_ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
         switch queueRequest {
-        case .create: create(queueRequest, entry)
+        case .create(let prefix): create(prefix, entry)
         case .list(let step):
             // The final listing can share one that is already in flight. The next listing would be sent after the
             // delete, and so would not include our znode.
             list(path, joining: step == QueueMachine.refreshPositionStep, entry) { .listed(step: step, $0) }
         case .listAndWatch: listAndWatch(queueRequest, in: 0, entry)
         case .createParents:
-            entry.session.ensureExists(
-                path, data: lockQueue.parentData, acl: configuration.acl,
-                from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline
-            ) {
-                entry.post(queueRequest.event($0.map { .done }))
+            withKeyedParent(entry) { [self] in
+                entry.session.ensureExists(
+                    path, data: lockQueue.parentData, acl: configuration.acl,
+                    from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline
+                ) {
+                    entry.post(queueRequest.event($0.map { .done }))
+                }
             }
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
         case .verify(_, let step): verify(queueRequest, step, entry)
-        case .delete(let name, _): delete(name, queueRequest, entry)
+        case .delete(let name, let recording): delete(name, recording: recording, entry)
         case .replace(let name, _): replace(name, queueRequest, contents, entry)
         case .readParent where lockQueue.policy.isSemaphore:
             read(path, orWrite: lockQueue.parentData, in: entry.session) {
@@ -42,34 +45,68 @@ extension QueueDriver {
         .init(record: withCore(\.driverState.record), parentData: lockQueue.parentData, acl: configuration.acl)
     }
 
-    private func create(_ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
+    private func create(_ prefix: String, _ entry: Entry) {
         let policy = lockQueue.policy
         let record = Owner.record(configuration, takesTurns: takesTurns)
-        // Keep the record only for contenders that may write it again, because thousands of others may be waiting.
-        if policy.isSemaphore || policy.claim == .write { withCore { $0.driverState.record = record } }
-        let request = queueRequest.request(on: path, .init(record: record, acl: configuration.acl))
-        entry.session.submit(request, deadline: deadline) { [path] in
-            let response = $0.map { QueueMachine.QueueResponse($0, in: entry.session.id) }
-                .mapError { $0.requiringPermission("create", on: path) }
-            var isFirst = false
-            if !policy.isSemaphore, case .success(.created(let own)) = response,
-                let number = SequenceNumber(ofName: own.name)?.rawValue
-            {
-                isFirst = entry.session.recordCreate(sequence: number, through: number, in: path)
+        let expectsEmptyQueue = withCore { core in
+            // Keep the record only for contenders that may write it again, because thousands of others may be waiting.
+            if policy.isSemaphore || policy.claim == .write { core.driverState.record = record }
+            core.driverState.usedExtraSequenceNumber = false
+            return core.machine.expectsEmptyQueue
+        }
+        joinKeys(entry)
+        let createsPath = policy.pathIsTemporary && expectsEmptyQueue
+        let write = QueueWrite(
+            path: path, kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: createsPath))
+        if expectsEmptyQueue {
+            return entry.session.services.writes.submit(write, in: entry.session, deadline: deadline) {
+                entry.driver.created($0, createsPath: createsPath, entry)
             }
-            entry.post(queueRequest.event(response, isFirst: isFirst))
+        }
+        // A listing follows immediately and must include the new znode, so this write cannot wait for a group.
+        createKeyPaths(entry)
+        entry.session.submit(write.request, deadline: deadline) {
+            entry.driver.created(write.outcome(of: $0), createsPath: false, entry)
         }
     }
 
-    private func delete(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
-        let (session, deadline) = (entry.session, deadline)
-        let firstNode = withCore(\.machine.firstNode)
-        let first = firstNode?.string == name ? firstNode?.sequence.rawValue : nil
-        if let first { session.recordDeleteSent(sequence: first, in: path) }
-        session.submit(queueRequest.request(on: path, .init(acl: configuration.acl)), deadline: deadline) { [path] in
-            if let first, case .success = $0 { session.recordDelete(sequence: first, in: path, deadline: deadline) }
-            entry.post(queueRequest.event($0.map { _ in .done }))
+    private func created(_ result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool, _ entry: Entry) {
+        var isFirst = false
+        switch result {
+        case .success where createsPath:
+            isFirst = true
+            entry.session.services.keys.table.withLock { $0.recordPathCreated(path) }
+        case .failure(let failure) where createsPath && failure.code == .nodeExists:
+            entry.session.services.keys.table.withLock { $0.recordContention(path) }
+        case .success(let outcome) where !lockQueue.policy.isSemaphore && !lockQueue.policy.pathIsTemporary:
+            guard case .created(let own) = outcome.response, let number = SequenceNumber(ofName: own.name)?.rawValue
+            else { break }
+            let last = outcome.skipsSequenceNumber && number < .max ? number + 1 : number
+            isFirst = entry.session.recordCreate(sequence: number, through: last, in: path)
+            if last != number { withCore { $0.driverState.usedExtraSequenceNumber = true } }
+        case .success, .failure: break
         }
+        entry.post(QueueMachine.QueueRequest.create(prefix: "").event(result.map(\.response), isFirst: isFirst))
+    }
+
+    private func delete(_ name: String, recording: Bool, _ entry: Entry) {
+        let (session, deadline) = (entry.session, deadline)
+        let (first, isUncontendedRelease) = withCore { core -> (Int32?, Bool) in
+            guard let node = core.machine.firstNode, node.string == name else { return (nil, false) }
+            let sequence = node.sequence.rawValue &+ (core.driverState.usedExtraSequenceNumber ? 1 : 0)
+            return (lockQueue.policy.pathIsTemporary ? nil : sequence, core.machine.isReleasingWithoutContention)
+        }
+        if let first { session.recordDeleteSent(sequence: first, in: path) }
+        let handler: GroupCommitDriver.Handler = { [path] result in
+            if let first, case .success = result { session.recordDelete(sequence: first, in: path, deadline: deadline) }
+            entry.post(.deleted(name: name, result.map { _ in }))
+        }
+        // A caller that does not await the release relies on its next request being executed after the delete.
+        if isUncontendedRelease, configuration.awaitsRelease, !takesTurns {
+            let write = QueueWrite(path: path, kind: .leave(name: name))
+            return session.services.writes.submit(write, in: session, deadline: deadline, handler: handler)
+        }
+        submit(.delete(name, recording: recording), entry) { handler($0.map { _ in QueueWrite.Outcome() }) }
     }
 
     private func verify(_ queueRequest: QueueMachine.QueueRequest, _ step: Int, _ entry: Entry) {

@@ -13,6 +13,8 @@ final class QueueDriver: MachineDriver {
         var listener: LocalHandoff.ListenerID?
         /// The data of the contender's znode, in case it has to be written again.
         var record: [UInt8] = []
+        /// Whether the transaction that created the contender's znode also used up the next sequence number.
+        var usedExtraSequenceNumber = false
     }
 
     let lockQueue: LockQueue
@@ -58,7 +60,10 @@ final class QueueDriver: MachineDriver {
         }
     }
 
-    func expectsEmptyQueue(in session: Session) -> Bool { session.expectsEmptyQueue(at: path) }
+    func expectsEmptyQueue(in session: Session) -> Bool {
+        guard lockQueue.policy.pathIsTemporary else { return session.expectsEmptyQueue(at: path) }
+        return session.services.keys.table.withLock { $0.expectsMissingPath(path) }
+    }
 
     func updateSubscriptions(
         _ subscriptions: QueueMachine.Subscriptions, replacing old: QueueMachine.Subscriptions, of entry: Entry

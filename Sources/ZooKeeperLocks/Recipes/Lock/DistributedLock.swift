@@ -49,7 +49,7 @@ public struct DistributedLock: Sendable {
     init(_ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration) throws(ZooKeeperError) {
         queue = try LockQueue(
             path, client: client, configuration: configuration,
-            policy: QueuePolicy(claim: .exclusive, naming: configuration.naming),
+            policy: configuration.exclusivePolicy,
             operation: "lock")
         share = ProcessTurns.shared(queue)
     }

@@ -56,10 +56,10 @@ public struct MultiLock: Sendable {
 
     init(
         _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?, client: ZooKeeperClient,
-        options: Options, operation: String
+        options: Options, keyedParent: NodePath? = nil, operation: String
     ) throws(ZooKeeperError) {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
-            ZooKeeperError(.invalidArgument, operation: operation, path: stripes?.path, detail: detail)
+            ZooKeeperError(.invalidArgument, operation: operation, path: stripes?.path ?? keyedParent, detail: detail)
         }
         var known: Set<NodePath> = []
         self.paths = paths.filter { known.insert($0).inserted }
@@ -76,8 +76,9 @@ public struct MultiLock: Sendable {
         guard options.fairness == .strict else {
             throw invalidArgument("taking turns within a process could cause deadlocks; set `fairness` to `.strict`")
         }
-        let configuration = QueueConfiguration(options)
-        let policy = QueuePolicy(claim: .exclusive, naming: options.naming)
+        var configuration = QueueConfiguration(options)
+        configuration.keyedParent = keyedParent
+        let policy = configuration.exclusivePolicy
         for path in self.paths.dropFirst() {
             _ = try LockQueue(
                 path, client: client, configuration: configuration, policy: policy, operation: operation)

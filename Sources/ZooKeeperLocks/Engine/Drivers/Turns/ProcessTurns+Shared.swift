@@ -14,6 +14,7 @@ extension ProcessTurns {
         var waitsForConfirmedLease: Bool
         var naming: ContenderNaming
         var awaitsRelease: Bool
+        var keyedParent: NodePath?
 
         init(_ lockQueue: LockQueue) {
             let configuration = lockQueue.configuration
@@ -26,6 +27,7 @@ extension ProcessTurns {
             waitsForConfirmedLease = configuration.waitsForConfirmedLease
             naming = configuration.naming
             awaitsRelease = configuration.awaitsRelease
+            keyedParent = configuration.keyedParent
         }
     }
 

@@ -65,7 +65,7 @@ extension MultiLockMachine {
             finish()
         case .failure(let failure) where failure.code == .noNode:
             // The transaction reports only the first missing parent, so create all of them.
-            parentAttempts < QueueMachine.maximumParentAttempts ? begin(.createParents) : fail(failure, "create")
+            policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
         case .failure(let failure):

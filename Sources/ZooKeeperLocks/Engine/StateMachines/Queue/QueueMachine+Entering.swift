@@ -99,7 +99,10 @@ extension QueueMachine {
         case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
-            parentAttempts < Self.maximumParentAttempts ? begin(.createParents) : fail(failure, "create")
+            policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
+        case .failure(let failure) where failure.code == .nodeExists && policy.pathIsTemporary:
+            // The request also tried to create the path. Enter the existing queue instead, with a listing.
+            begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)
         case .failure(let failure):

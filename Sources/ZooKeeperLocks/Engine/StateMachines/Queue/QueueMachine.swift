@@ -150,6 +150,12 @@ struct QueueMachine: Sendable {
     /// Returns whether the znode with this name was created by the current attempt to enter the queue.
     func isOwn(_ name: String) -> Bool { ContenderName.isName(name, of: uuid) }
 
+    /// Whether the delete request of a release may share a transaction with other locks. A lock that had a queue
+    /// probably still has one, and its handover should not wait for a group.
+    var isReleasingWithoutContention: Bool {
+        exitReason == .released && !hasWaited && isConnected && pendingDeletes.count == 1
+    }
+
     var isEnded: Bool { if case .ended = phase { true } else { false } }
 
     /// Handles an event and returns the actions that the driver must perform, in order.

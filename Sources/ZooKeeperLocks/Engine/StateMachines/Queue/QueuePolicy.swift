@@ -12,6 +12,8 @@ struct QueuePolicy: Hashable, Sendable {
     /// Whether the contender ignores reserved permits, because it requests all permits in order to resize the
     /// semaphore. See ``PermitReserve``.
     var ignoresReserve = false
+    /// Whether contenders delete the queue's path when they leave it empty, as those of a keyed lock do.
+    var pathIsTemporary = false
     /// The permits that the requesting task already holds, if any.
     var held: HeldPermits?
 
@@ -83,6 +85,12 @@ struct QueuePolicy: Hashable, Sendable {
     /// blocking contenders hold the lock one at a time and therefore leave in order.
     func watchesSecondPredecessor(of predecessor: ContenderName) -> Bool {
         claim == .read || predecessor.claim == .exclusive
+    }
+
+    /// Returns whether to create a missing path again after this many consecutive attempts. A temporary path disappears
+    /// only when another contender has finished, so there is no limit for it.
+    func createsPathAgain(after attempts: Int) -> Bool {
+        pathIsTemporary || attempts < QueueMachine.maximumParentAttempts
     }
 
     /// Whether grants depend on a sum of permits. A single znode says little about that sum, so the queue is listed

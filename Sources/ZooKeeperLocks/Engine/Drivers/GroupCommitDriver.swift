@@ -1,0 +1,60 @@
+import Locking
+import ZooKeeper
+
+/// Sends a session's writes as its ``GroupCommit`` decides, and passes each result to the write's handler.
+final class GroupCommitDriver: Sendable {
+    typealias Handler = @Sendable (Result<QueueWrite.Outcome, RequestFailure>) -> Void
+
+    private struct Caller: Sendable {
+        var deadline: ContinuousClock.Instant
+        var handler: Handler
+    }
+
+    private typealias Member = GroupCommit<Caller>.Member
+
+    private let machine: Locked<GroupCommit<Caller>>
+
+    init(window: Int) {
+        machine = Locked(GroupCommit(window: window))
+    }
+
+    func submit(_ write: QueueWrite, in session: Session, deadline: ContinuousClock.Instant, handler: @escaping Handler)
+    {
+        let member = Member(write: write, context: Caller(deadline: deadline, handler: handler))
+        switch machine.withLock({ $0.add(member) }) {
+        case .sendAlone: send(member, in: session)
+        case .send(let group): send(group, in: session)
+        case .wait: break
+        }
+    }
+
+    private func send(_ member: Member, in session: Session) {
+        session.submit(member.write.request, deadline: member.context.deadline) { [self] result in
+            if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }
+            member.context.handler(member.write.outcome(of: result))
+        }
+    }
+
+    private func send(_ group: [Member], in session: Session) {
+        guard group.count > 1, let latest = group.last else {
+            for member in group { send(member, in: session) }
+            return
+        }
+        let writes = group.map(\.write)
+        session.submit(QueueWrite.transaction(writes), deadline: latest.context.deadline) { [self] result in
+            let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
+            if case .resendSeparately = resolution {
+                for member in group { send(member, in: session) }
+            }
+            // Keep the server busy while the handlers run.
+            if let next { send(next, in: session) }
+            switch resolution {
+            case .succeeded(let outcomes):
+                for (member, outcome) in zip(group, outcomes) { member.context.handler(.success(outcome)) }
+            case .failed(let failure):
+                for member in group { member.context.handler(.failure(failure)) }
+            case .resendSeparately: break
+            }
+        }
+    }
+}

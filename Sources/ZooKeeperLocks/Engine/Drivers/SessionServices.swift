@@ -1,0 +1,21 @@
+import Locking
+import ZooKeeper
+
+/// The drivers that all contenders of one session share. They do not retain the session, which owns them.
+final class SessionServices: Sendable {
+    /// Up to four requests are in flight before writes are grouped. A few concurrent locks therefore never wait for
+    /// each other, and the client can prepare one transaction while the servers execute another.
+    let writes = GroupCommitDriver(window: 4)
+    let keys = KeyPaths()
+}
+
+extension Session {
+    var services: SessionServices {
+        attachment.withLock { attachment in
+            if let services = attachment as? SessionServices { return services }
+            let services = SessionServices()
+            attachment = services
+            return services
+        }
+    }
+}

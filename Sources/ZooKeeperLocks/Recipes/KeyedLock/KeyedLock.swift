@@ -1,0 +1,346 @@
+public import ZooKeeper
+
+/// A separate lock for every key, such as an order number, a user or a URL.
+///
+/// ```swift
+/// let orders = try client.keyedLock("/orders")
+/// try await orders.withLock("4711", timeout: .seconds(2)) { lease in
+///     try await stock.sell(token: lease.fencingToken)
+/// }
+/// ```
+///
+/// Each key has an ordinary queue under ``path``, with the FIFO order, leases and fencing tokens of a
+/// ``DistributedLock``. An uncontended key is acquired in one round trip. The key's znode is deleted when its last
+/// contender leaves, so the number of different keys is unlimited.
+///
+/// A key is any non-empty string of at most ``maximumKeyLength`` bytes. Keys are compared as UTF-8 bytes, without
+/// Unicode normalization. For an invalid key, the locking methods throw ``LockError/session(_:)`` with the code
+/// `invalidArgument`.
+public struct KeyedLock: Sendable {
+    /// The settings that apply to every key.
+    public typealias Options = DistributedLock.Options
+
+    /// The maximum length of a key in UTF-8 bytes, which is 1,024.
+    public static var maximumKeyLength: Int { KeyName.maximumKeyLength }
+
+    /// The parent znode of all keys. Use it for nothing else.
+    public let path: NodePath
+    /// The client whose session holds the locks.
+    public let client: ZooKeeperClient
+    /// The settings that the lock was created with.
+    public var options: Options { Options(configuration) }
+    private let configuration: QueueConfiguration
+
+    /// Creates a keyed lock at `path`. This does not contact the servers.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
+    public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        var configuration = QueueConfiguration(options)
+        configuration.keyedParent = path
+        configuration.isWithinRecipe = true
+        // Escaping can triple the length of a key, and a contender's name follows it.
+        try configuration.validate(
+            for: path, reservedNameLength: 3 * Self.maximumKeyLength + 129, operation: "keyed lock")
+        if let failure = options.acl.queueAccessFailure { throw failure.error(operation: "keyed lock", path: path) }
+        self.path = path
+        self.client = client
+        self.configuration = configuration
+    }
+
+    /// Returns the path of a key's queue, for use with `zklock`, inspection or another library.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long.
+    public func path(of key: String) throws(ZooKeeperError) -> NodePath {
+        guard (1...Self.maximumKeyLength).contains(key.utf8.count) else {
+            throw ZooKeeperError(
+                .invalidArgument, operation: "keyed lock", path: path,
+                detail:
+                    "a key must have between 1 and \(Self.maximumKeyLength) bytes, but this one has \(key.utf8.count)")
+        }
+        return path.appending(unchecked: KeyName.name(for: key))
+    }
+
+    /// Returns the key whose queue would be at `path`, or `nil` if no key has the last component of `path` as its name.
+    public static func key(of path: NodePath) -> String? { KeyName.key(for: String(path.name)) }
+
+    // MARK: One key
+
+    /// Acquires the lock for `key`, runs `body`, and releases it.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - timeout: The maximum time to wait, or `nil` to wait indefinitely.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLock<R>(
+        _ key: String,
+        timeout: Duration? = nil,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await checkedLock(key).withLock(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` under the lock for `key` if it is free, and returns `nil` otherwise.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/withLockIfAvailable(isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLockIfAvailable<R>(
+        _ key: String,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await checkedLock(key).withLockIfAvailable(isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` under the lock for `key`, or returns `nil` if the wait times out.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - timeout: The maximum time to wait. Zero tries once.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLockIfAvailable<R>(
+        _ key: String,
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await checkedLock(key).withLockIfAvailable(
+            timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Acquires the lock for `key`. The caller must release the lease.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - timeout: The maximum time to wait, or `nil` to wait indefinitely.
+    ///   - onPosition: Called with the contender's position whenever it learns it. The closure must not block.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func acquire(
+        _ key: String,
+        timeout: Duration? = nil,
+        onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease {
+        try await checkedLock(key).acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+    }
+
+    /// Acquires the lock for `key` if it is free, and returns `nil` otherwise.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/tryAcquire(file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func tryAcquire(
+        _ key: String,
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await checkedLock(key).tryAcquire(file: file, line: line)
+    }
+
+    /// Acquires the lock for `key`, or returns `nil` if the wait times out.
+    ///
+    /// This method behaves like
+    /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - key: The key to lock.
+    ///   - timeout: The maximum time to wait. Zero tries once.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func tryAcquire(
+        _ key: String,
+        timeout: Duration,
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await checkedLock(key).tryAcquire(timeout: timeout, file: file, line: line)
+    }
+
+    // MARK: Several keys
+
+    /// Acquires the locks for all `keys`, runs `body`, and releases them.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/withLocks(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - timeout: The maximum time to wait, or `nil` to wait indefinitely.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLocks<R>(
+        _ keys: [String],
+        timeout: Duration? = nil,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await multiLock(keys).withLocks(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` under the locks for all `keys` if they are all free, and returns `nil` otherwise.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/withLocksIfAvailable(isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLocksIfAvailable<R>(
+        _ keys: [String],
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await multiLock(keys).withLocksIfAvailable(isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` under the locks for all `keys`, or returns `nil` if the wait times out.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/withLocksIfAvailable(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - timeout: The maximum time to wait. Zero tries once.
+    ///   - isolation: The actor that `body` runs on, which is the caller's by default.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    ///   - body: The work to do under the lease.
+    public func withLocksIfAvailable<R>(
+        _ keys: [String],
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R? {
+        try await multiLock(keys).withLocksIfAvailable(
+            timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Acquires the locks for all `keys`. The caller must release the lease.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/acquire(timeout:onPosition:file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - timeout: The maximum time to wait, or `nil` to wait indefinitely.
+    ///   - onPosition: Called with the contender's position whenever it learns it. The closure must not block.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func acquire(
+        _ keys: [String],
+        timeout: Duration? = nil,
+        onPosition: (@Sendable (QueuePosition) -> Void)? = nil,
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease {
+        try await multiLock(keys).acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
+    }
+
+    /// Acquires the locks for all `keys` if they are all free, and returns `nil` otherwise.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/tryAcquire(file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func tryAcquire(
+        _ keys: [String],
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await multiLock(keys).tryAcquire(file: file, line: line)
+    }
+
+    /// Acquires the locks for all `keys`, or returns `nil` if the wait times out.
+    ///
+    /// This method behaves like
+    /// ``MultiLock/tryAcquire(timeout:file:line:)``.
+    ///
+    /// - Parameters:
+    ///   - keys: The keys to lock. Duplicates are ignored.
+    ///   - timeout: The maximum time to wait. Zero tries once.
+    ///   - file: The caller's file, which is logged if the lease is dropped without a release.
+    ///   - line: The caller's line, which is logged together with `file`.
+    public func tryAcquire(
+        _ keys: [String],
+        timeout: Duration,
+        file: String = #fileID,
+        line: Int = #line
+    ) async throws(LockError) -> Lease? {
+        try await multiLock(keys).tryAcquire(timeout: timeout, file: file, line: line)
+    }
+
+    private func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
+        do {
+            return try DistributedLock(path(of: key), client: client, configuration: configuration)
+        } catch {
+            throw .session(error)
+        }
+    }
+
+    private func multiLock(_ keys: [String]) throws(LockError) -> MultiLock {
+        do {
+            return try MultiLock(
+                keys.map(path(of:)), stripes: nil, client: client, options: options, keyedParent: path,
+                operation: "keyed lock")
+        } catch {
+            throw .session(error)
+        }
+    }
+}
+
+extension ZooKeeperClient {
+    /// Returns a lock for every key under `path`. This does not contact the servers.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
+    public func keyedLock(_ path: String, options: KeyedLock.Options = .init()) throws(ZooKeeperError) -> KeyedLock {
+        try KeyedLock(NodePath(path), client: self, options: options)
+    }
+}
