@@ -169,6 +169,10 @@ class Entry:
     cannot: dict = field(default_factory=dict)
     command: list = None
     missing: str = None
+    # If not empty, the only workload groups that the contender takes part in.
+    only: tuple = ()
+    # Additional fields for its requests in the `keys` workload.
+    key_options: dict = field(default_factory=dict)
 
     def prepare(self):
         try:
@@ -189,10 +193,13 @@ _NOT_ZOOKEEPER = "its session does not compare"
 _AS_STRICT = "has no turns within a process: see W6"
 _COUNTED_ONCE = "counted with the build that is recommended"
 _NO_MALLOC = "allocates by other means than malloc, and runs on a machine of its own"
+_KNOWN_PATHS = "the C floors only lock paths that they created before the measurement"
+_NO_KEYS = "an earlier commit may not have keyed locks"
 
 
 def _floor(protocol, name=None, on_loop=False, **more):
     cannot = {"W5": _TIMES_ONLY, "W7": _TIMES_ONLY, "W8": "its names and data are shorter than a lock's need be", **more}
+    cannot["W12"] = _KNOWN_PATHS
     return Entry(f"floor-{name or protocol}", lambda: _build_floor(protocol, on_loop), cannot=cannot)
 
 
@@ -203,7 +210,7 @@ def _no_queue(name, file, server, *packages, **more):
 
 
 def earlier(commit):
-    return Entry("earlier", lambda: _build_earlier(commit))
+    return Entry("earlier", lambda: _build_earlier(commit), cannot={"W12": _NO_KEYS})
 
 
 OURS = "ours"
@@ -211,6 +218,7 @@ _NOT_DEEP = {f"{group}-{depth}": _POLLS for group in ("W3a", "W3b") for depth in
 ALL = [
     Entry(OURS, _build_ours),
     Entry("ours-threaded", _build_ours_threaded, cannot={"W9": _COUNTED_ONCE}),
+    Entry("ours-unkeyed", _build_ours, only=("W12",), key_options={"unkeyed": True}),
     _floor("fast"),
     _floor("default", **{"W9": _SAME_BUT_SLOWER}),
     _floor("safe", **{"W1": _SAME, "W1-background": _SAME, "W4": _SAME, "W9": _SAME}),

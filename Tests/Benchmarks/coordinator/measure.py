@@ -6,7 +6,7 @@ import re
 import sys
 import time
 
-from . import contenders, processes
+from . import contenders, processes, workloads
 
 SESSION_TIMEOUT_MS = 20_000
 # Two ticks of the servers: as little as they agree to.
@@ -17,6 +17,10 @@ ALL_SECONDS = (2400, 150)
 WARM_UP_SECONDS = (60, 10)
 # A contender that has taken so long for one workload, in a full run and in a quick one, is left out of its later rounds.
 PATIENCE_SECONDS = (60, 2)
+# How long each contender warms up for a `keys` workload, in a full run and in a quick one.
+KEYS_WARM_UP_SECONDS = (1, 0.3)
+# The number of key paths that the witness deletes in one transaction.
+DELETIONS_PER_TRANSACTION = 500
 
 
 def say(text):
@@ -32,6 +36,7 @@ def check(entry, workload, request, answer, creates):
     expected = {
         "idle": request.get("locks", 0) + request.get("waiters", 0),
         "cycle": request.get("locks", 1) * request.get("cycles", 0),
+        "keys": request.get("tasks", 1) * request.get("cycles", 0),
         "contend": request.get("grants", 0),
         "chain": request.get("depth", 0) + 1,
     }[request["workload"]]
@@ -68,6 +73,34 @@ class Witness:
                 left += stat.numChildren
         return made, left
 
+    def create_parent(self, parent):
+        """Creates the parent znode for one round of keys."""
+        self._client.create(parent)
+
+    def settled_keys(self, parent):
+        """Returns how many key paths were created under `parent`, and how many remain after any background deletion."""
+        previous, (made, left) = None, self.entries(parent, 1)
+        while left and left != previous:
+            time.sleep(0.05)
+            previous, (made, left) = left, self.entries(parent, 1)
+        return made, left
+
+    def delete_keys(self, parent):
+        """Deletes `parent` and its key paths, so that they do not slow later rounds.
+
+        The server rejects the deletion of a path that has children, so this also verifies that every lock was released."""
+        deadline = time.monotonic() + 10
+        while names := self._client.get_children(parent):
+            if time.monotonic() > deadline:
+                raise Failed(f"some keys under {parent} are still locked 10 s after the round")
+            for first in range(0, len(names), DELETIONS_PER_TRANSACTION):
+                transaction = self._client.transaction()
+                for name in names[first : first + DELETIONS_PER_TRANSACTION]:
+                    transaction.delete(f"{parent}/{name}")
+                if any(isinstance(result, Exception) for result in transaction.commit()):
+                    time.sleep(0.05)
+        self._client.delete(parent)
+
     def close(self):
         self._client.stop()
         self._client.close()
@@ -85,6 +118,7 @@ class Bench:
         self.results = {}
         self.problems = {}
         self.spent = {}
+        self.key_parents = 0
 
     def contender(self, entry):
         if entry.name not in self.running:
@@ -103,6 +137,8 @@ class Bench:
 
     def able(self, workload):
         for entry in self.entries:
+            if entry.only and workload.group not in entry.only:
+                continue
             reason = entry.missing or entry.cannot.get(workload.name) or entry.cannot.get(workload.group)
             if reason:
                 self.problems.setdefault((workload.name, entry.name), reason)
@@ -149,16 +185,24 @@ class Bench:
 
     def round(self, workload, number):
         answers = {}
+        has_keys = workload.request.get("workload") == "keys"
         for entry in self.in_turn(list(self.able(workload)), number):
             # Nothing there gets warm, and those that poll take their time.
-            if number < 0 and entry.server not in ("zookeeper", "etcd"):
+            if number < 0 and entry.server not in ("zookeeper", "etcd") and not has_keys:
                 continue
             begin, key = time.monotonic(), (workload.name, entry.name)
             is_slow = self.spent.get(key, 0) > PATIENCE_SECONDS[self.quick]
+            if workload.patience and number >= 2:
+                is_slow = is_slow or self.spent.get(key, 0) > workload.patience
             if is_slow and entry.name != contenders.OURS:
                 continue
             try:
-                answers[entry.name] = self.piece(entry, workload)
+                if not has_keys:
+                    answers[entry.name] = self.piece(entry, workload)
+                elif number < 0:
+                    self.warm_up_keys(entry, workload)
+                else:
+                    answers[entry.name] = self.lock_keys(entry, workload, workload.requested(self.quick))
                 if number >= 0:
                     self.spent[key] = self.spent.get(key, 0) + time.monotonic() - begin
             except (processes.ContenderFailed, Failed) as problem:
@@ -202,6 +246,39 @@ class Bench:
         check(entry, workload, request, answer, creates)
         answer["waiters"] = request.get("waiters", 0)
         return answer
+
+    def warm_up_keys(self, entry, workload):
+        """Repeats a shorter request for a fixed time, because a full round takes the slowest peers several seconds."""
+        request = workload.requested(self.quick)
+        request["cycles"] //= 4
+        deadline = time.monotonic() + KEYS_WARM_UP_SECONDS[self.quick]
+        while time.monotonic() < deadline:
+            self.lock_keys(entry, workload, request)
+
+    def lock_keys(self, entry, workload, request):
+        """Runs one `keys` request under a new parent, and verifies on the server that every key's path was created."""
+        from kazoo.exceptions import KazooException
+
+        self.key_parents += 1
+        # The parent is at the top level because some peers send a request for each ancestor of a new path.
+        parent = f"/keys-{self.key_parents:05}"
+        request = {**request, **entry.key_options, "path": parent}
+        witness = self.environment.get("witness") if entry.server == "zookeeper" else None
+        left = 0
+        try:
+            if witness:
+                witness.create_parent(parent)
+            answer = self.contender(entry).ask(request, workload.timeout)
+            check(entry, workload, request, answer, None)
+            if witness:
+                made, left = witness.settled_keys(parent)
+                witness.delete_keys(parent)
+                keys = {workloads.key_name(request, task, cycle) for task in range(request["tasks"]) for cycle in range(request["cycles"])}
+                if made < len(keys):
+                    raise Failed(f"{len(keys)} keys were locked, but the server created only {made} paths")
+        except KazooException as error:
+            raise Failed(f"the witness could not verify {parent}: {error!r}") from error
+        return {**answer, "znodes_left": left}
 
     def ask_and_count(self, entry, contender, request, timeout):
         """With the traffic that it makes, less the pings and renewals of everybody's sessions in that time."""

@@ -39,6 +39,17 @@ ALL = {
 }
 ALL["W3a-100"]["redis"] = Target(0.1)
 ALL["W11"] = {"floor-fast": Target(0.01)}
+ALL["W4-64"]["etcd"] = Target(1.5, at_least=True)
+ALL["W12-64"] = {
+    "etcd": Target(1.5, at_least=True),
+    "curator": Target(4, at_least=True),
+    "go-zookeeper": Target(4, at_least=True),
+}
+# With --earlier, the free-lock and handover latencies must stay within noise of that commit.
+for _name in ("W1", "W2", "W3a-10", "W3a-100", "W3a-1000", "W3a-5000"):
+    ALL[_name]["earlier"] = Target(1.05)
+# Hot keys must not make shared transactions slower than separate requests.
+ALL["W12-hot"] = {"ours-unkeyed": Target(1, at_least=True)}
 
 
 # What is nearly the same on every machine, and may not grow unnoticed: a tenth more than the most that was measured.
@@ -91,6 +102,9 @@ def across(summary, ours="ours"):
     if within and (redis := row("W6", "redis")):
         ratio = within["longest_wait_ms"] / redis["longest_wait_ms"]
         check("W6 longest wait over that with Redis, < 1", ratio, ratio < 1)
+    if (etcd := row("W12-64", "etcd")) and "ratio_quartiles" in etcd:
+        ratio = etcd["ratio_quartiles"][1]
+        check("W12-64 cycles per second relative to etcd, stretch goal ≥ 2", ratio, ratio >= 2)
     if queue := row("W8-100"):
         requests = queue["also"]["requests"]
         check("W8 requests for a contended acquire and release, ≤ 7", requests, requests <= 7.05)

@@ -60,6 +60,8 @@ class Workload:
     tail_figure: object = _whole_mean
     # What is other in a quick run.
     scale: dict = field(default_factory=dict)
+    # In a full run, a peer that has used this many seconds and completed two rounds skips the remaining rounds.
+    patience: float = None
 
     def requested(self, quick):
         return {**self.request, **(self.scale if quick else {})}
@@ -84,8 +86,32 @@ def _chain(label, depth, trips, rounds):
 def _locks(count, rounds):
     return Workload(
         f"W4-{count}", "W4", f"W4 {count} lock{'s' if count > 1 else ''} over one session",
-        {"workload": "cycle", "locks": count, "cycles": 1600 // count if count < 16 else 25},
+        {"workload": "cycle", "locks": count, "cycles": 1600 // count if count < 16 else 100 if count == 64 else 25},
         _rate, "cycles/s", rounds, warm_up=(3, 1) if count == 64 else (1, 0), is_rate=True, scale={"cycles": 20},
+    )
+
+
+# One acquisition in this many goes to a hot key.
+HOT_INTERVAL = 10
+
+
+def key_name(request, task, cycle):
+    """Returns the key that a task locks in a cycle of the `keys` workload. Every contender implements the same rule.
+
+    Adding the task's number staggers the tasks, so that they do not all reach a hot key in the same cycle."""
+    step = task + cycle
+    if request["hot_keys"] and step % request["hot_interval"] == 0:
+        return f"hot-{step // request['hot_interval'] % request['hot_keys']}"
+    return f"key-{task * request['cycles'] + cycle}"
+
+
+def _keys(name, title, tasks, cycles, hot_keys=0):
+    figure, unit, rounds = (_rate, "cycles/s", (8, 3)) if tasks > 1 else (_median, "µs p50", (12, 4))
+    return Workload(
+        name, "W12", f"W12 {title}",
+        {"workload": "keys", "tasks": tasks, "cycles": cycles, "hot_keys": hot_keys, "hot_interval": HOT_INTERVAL},
+        figure, unit, rounds, warm_up=(1, 1), is_rate=tasks > 1, timeout=120, patience=2.5,
+        also=(("znodes left behind in a round", lambda answer: answer["znodes_left"]),),
     )
 
 
@@ -157,6 +183,9 @@ ALL = [
         {"workload": "cycle", "locks": 1, "cycles": 2_000, "max_consecutive": 100, "linger_ms": 60},
         _median, "µs p50", (6, 3), warm_up=(2, 1), scale={"cycles": 400},
     ),
+    _keys("W12-1", "a new key for every lock, one task: acquire and release", 1, 150),
+    _keys("W12-64", "a new key for every lock, 64 tasks on one session", 64, 40),
+    _keys("W12-hot", "64 tasks on one session, with a tenth of the acquisitions on four hot keys", 64, 40, hot_keys=4),
     Workload(
         "W9", "W9", "W9 allocations for each acquire and release of a free lock, the C client's included",
         {"workload": "cycle", "locks": 1, "cycles": 1_000},

@@ -45,6 +45,8 @@ public final class CuratorContender {
         switch (request.path("workload").asText()) {
             case "cycle":
                 return cycle(request);
+            case "keys":
+                return new KeysWorkload(this).perform(request);
             case "contend":
                 return contend(request);
             case "chain":

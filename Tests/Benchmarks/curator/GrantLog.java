@@ -54,6 +54,10 @@ final class GrantLog {
         releasedAt = System.nanoTime();
     }
 
+    synchronized int overlaps() {
+        return overlaps;
+    }
+
     /** Runs the body in a thread of its own; an error makes the answer an error. */
     void run(CountDownLatch done, Body body) {
         new Thread(() -> {

@@ -28,6 +28,8 @@ type request struct {
 	SettleMS   int     `json:"settle_ms"`
 	Waiters    int     `json:"waiters"`
 	Seconds    float64 `json:"seconds"`
+
+	keysRequest
 }
 
 var (
@@ -176,6 +178,8 @@ func main() {
 		switch r.Workload {
 		case "cycle":
 			a = cycle(r)
+		case "keys":
+			a = keys(r)
 		case "contend":
 			a = contend(r)
 		case "chain":

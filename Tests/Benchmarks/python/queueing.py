@@ -17,6 +17,7 @@ class Workloads:
     def all(self):
         return {
             "cycle": self.cycle,
+            "keys": self.keys,
             "contend": self.contend,
             "chain": self.chain,
             "idle": self.idle,
@@ -54,6 +55,37 @@ class Workloads:
                 thread.join()
         elapsed = time.perf_counter_ns() - begin
         return {**log.answer(elapsed), "grants": len(times), "times_ns": times}
+
+    def keys(self, request):
+        """Locks a new key in every cycle, or sometimes a hot key, over one session. See `key_name` in the coordinator."""
+        library, session, parent = self.library, self.library.session(0), request["path"]
+        tasks, cycles = request["tasks"], request["cycles"]
+        hot_keys, interval = request["hot_keys"], request["hot_interval"]
+        log, hot_logs = GrantLog(1), [GrantLog(tasks) for _ in range(hot_keys)]
+        times = []
+
+        def body(task):
+            own = []
+            for cycle in range(cycles):
+                step = task + cycle
+                hot = step // interval % hot_keys if hot_keys and step % interval == 0 else None
+                key = f"key-{task * cycles + cycle}" if hot is None else f"hot-{hot}"
+                begin = time.perf_counter_ns()
+                lock = library.lock(session, f"{parent}/{key}")
+                lock.acquire()
+                if hot is not None:
+                    hot_logs[hot].granted(task, begin)
+                    hot_logs[hot].releases()
+                lock.release()
+                own.append(time.perf_counter_ns() - begin)
+            times.extend(own)
+
+        begin = time.perf_counter_ns()
+        for thread in start_all([lambda task=task: body(task) for task in range(tasks)], log):
+            thread.join()
+        elapsed = time.perf_counter_ns() - begin
+        overlaps = sum(hot_log.answer(elapsed)["overlaps"] for hot_log in hot_logs)
+        return {**log.answer(elapsed), "grants": len(times), "overlaps": overlaps, "times_ns": times}
 
     def contend(self, request):
         """Threads that all want one lock, again and again."""

@@ -46,6 +46,7 @@ struct Contender {
     private static func perform(_ request: Request, _ sessions: Sessions) async throws -> Response {
         switch request.workload {
         case .cycle: try await cycle(request, sessions)
+        case .keys: try await keys(request, sessions)
         case .contend: try await contend(request, sessions)
         case .chain: try await chain(request, sessions)
         case .idle: try await idle(request, sessions)

@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, contend, chain, idle, hold, wait
+        case cycle, keys, contend, chain, idle, hold, wait
     }
 
     var workload: Workload
@@ -23,6 +23,13 @@ struct Request: Codable, Sendable {
     /// wait.
     var maxConsecutive: Int?
     var lingerMs: Int?
+    var tasks: Int?
+    /// The number of keys that all tasks share.
+    var hotKeys: Int?
+    /// One acquisition in this many goes to a hot key.
+    var hotInterval: Int?
+    /// If `true`, each key is locked with a plain lock at `path/key` instead of a keyed lock.
+    var unkeyed: Bool?
 
     enum Release: String, Codable {
         case background
