@@ -54,6 +54,63 @@ import ZooKeeper
         #expect(table.contains("web1:12 (?[2J)") && table.hasSuffix("other child znodes: ?x\n"), "\(table)")
     }
 
+    private func heldQueue(_ path: String) throws -> QueueSnapshot {
+        QueueSnapshot(path: try NodePath(path), entries: [try entry(1, token: 9, [])])
+    }
+
+    private func summary(_ path: String) throws -> LockSummary {
+        LockSummary(path: try NodePath(path), holder: try entry(1, token: 9, []), waiting: 0)
+    }
+
+    private func watched(_ queue: QueueSnapshot, as format: WatchView.Format) throws -> String {
+        var view = WatchView(path: queue.path, format: format)
+        _ = view.update(queue)
+        return try #require(view.text(now: 0, size: Terminal.Size(columns: 200, rows: 24)))
+    }
+
+    @Test func escapedKeyIsShownInText() throws {
+        let queue = try heldQueue("/l/a%2Fb")
+        #expect(QueueText.table(queue, now: 0).hasPrefix("key: a/b\n"))
+        #expect(QueueText.table(QueueSnapshot(path: queue.path), now: 0) == "/l/a%2Fb (key: a/b): free\n")
+        #expect(try watched(queue, as: .lines).hasPrefix("/l/a%2Fb (key: a/b): held by "))
+        #expect(try watched(queue, as: .screen).contains("\nkey: a/b\u{1B}[K\n"))
+        let rows = QueueText.table([try summary("/l/a%2Fb"), try summary("/l/c")], now: 0).split(separator: "\n")
+        try #require(rows.count == 3)
+        #expect(rows[0].hasPrefix("LOCK      KEY  WAITING  "))
+        #expect(rows[1].hasPrefix("/l/a%2Fb  a/b  0  "))
+        #expect(rows[2].hasPrefix("/l/c           0  "))
+    }
+
+    @Test func escapedKeyIsAddedToJSON() throws {
+        let (queue, lock) = (try heldQueue("/l/a%22%0A"), try summary("/l/a%22%0A"))
+        for line in QueueText.lines(queue) + [QueueText.line(lock), QueueText.line(watching: queue)] {
+            #expect(line.text.contains(#""path":"/l/a%22%0A","key":"a\"\n","#), "\(line.text)")
+        }
+    }
+
+    @Test(arguments: ["/", "/l/4711", "/l/a:b", "/l/100%", "/l/%41", "/l/a%2fb", "/l/%FF", "/a%2Fb/c"])
+    func keyIsOmittedUnlessTheNameIsAnEscapedKey(path: String) throws {
+        let (queue, lock) = (try heldQueue(path), try summary(path))
+        let texts = [
+            QueueText.table(queue, now: 0), QueueText.table([lock], now: 0), QueueText.line(lock).text,
+            try watched(queue, as: .lines), try watched(queue, as: .json),
+        ]
+        for text in texts + QueueText.lines(queue).map(\.text) {
+            #expect(!text.lowercased().contains("key"), "\(text)")
+        }
+    }
+
+    @Test func controlCharactersInKeysAreReplaced() throws {
+        let path = "/l/%1B%5B2J%0A%E2%80%AEx"
+        let queue = try heldQueue(path)
+        let texts = [
+            QueueText.table(queue, now: 0), QueueText.table(QueueSnapshot(path: queue.path), now: 0),
+            QueueText.table([try summary(path)], now: 0), try watched(queue, as: .lines),
+            try watched(queue, as: .screen),
+        ]
+        for text in texts { #expect(text.contains("?[2J??x"), "\(text)") }
+    }
+
     @Test func alignmentAccountsForWideCharacters() {
         let table = QueueText.aligned([["WHO", "NODE"], ["日本", "a"], ["deploy 🚀", "b"]])
         #expect(table == "WHO        NODE\n日本       a\ndeploy 🚀  b\n")

@@ -12,6 +12,8 @@ struct ListCommand: AsyncParsableCommand {
             If the path itself has contenders, shows its queue in order. Otherwise, lists all held locks under the \
             path. This reads every znode in the subtree, so pass the closest common parent of your locks.
 
+            If a lock's name is an escaped key of a keyed lock, such as user%3A42, the key is shown as well.
+
             Paths that you have no permission to read are reported on standard error. If there are such paths and no \
             held lock was found elsewhere, the exit status is 125.
 

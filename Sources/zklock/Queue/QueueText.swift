@@ -5,7 +5,7 @@ import ZooKeeperLocks
 /// Formats queues as human-readable tables and as JSON.
 enum QueueText {
     static func table(_ queue: QueueSnapshot, now: Int64) -> String {
-        guard !queue.entries.isEmpty else { return "\(queue.path): free".sanitized + "\n" + others(queue) }
+        guard !queue.entries.isEmpty else { return "\(title(queue.path)): free".sanitized + "\n" + others(queue) }
         var rows = [["", "TOKEN", "SINCE", "WHO", "NODE"]]
         for (index, entry) in queue.entries.enumerated() {
             rows.append([
@@ -14,7 +14,8 @@ enum QueueText {
                 String(entry.node.name),
             ])
         }
-        return aligned(rows) + others(queue)
+        let heading = key(of: queue.path).map { "key: \($0)".sanitized + "\n" } ?? ""
+        return heading + aligned(rows) + others(queue)
     }
 
     static func table(_ locks: [LockSummary], now: Int64) -> String {
@@ -25,13 +26,27 @@ enum QueueText {
                 describe(lock.holder),
             ])
         }
+        let keys = locks.map { key(of: $0.path) }
+        if keys.contains(where: { $0 != nil }) {
+            for (index, cell) in (["KEY"] + keys).enumerated() { rows[index].insert(cell ?? "", at: 1) }
+        }
         return aligned(rows)
+    }
+
+    /// Returns the path of a queue, followed by its key if that is escaped. The text may have control characters.
+    static func title(_ path: NodePath) -> String {
+        key(of: path).map { "\(path) (key: \($0))" } ?? path.string
+    }
+
+    /// Returns the key that the last component of `path` stands for in a keyed lock, unless the two are the same.
+    private static func key(of path: NodePath) -> String? {
+        KeyedLock.key(of: path).flatMap { $0 == String(path.name) ? nil : $0 }
     }
 
     static func lines(_ queue: QueueSnapshot) -> [JSONLine] {
         queue.entries.enumerated().map { index, entry in
             var line = JSONLine()
-            line.add("path", queue.path.string)
+            add(queue.path, to: &line)
             add(entry, ahead: index, holds: index < queue.holders.count, to: &line)
             if index == 0, let since = queue.holdingSince { line.add("holdingSinceMs", since) }
             return line
@@ -40,7 +55,7 @@ enum QueueText {
 
     static func line(_ lock: LockSummary) -> JSONLine {
         var line = JSONLine()
-        line.add("path", lock.path.string)
+        add(lock.path, to: &line)
         line.add("waiting", lock.waiting)
         add(lock.holder, ahead: 0, holds: true, to: &line)
         return line
@@ -49,7 +64,7 @@ enum QueueText {
     /// Returns the whole queue as one object.
     static func line(watching queue: QueueSnapshot) -> JSONLine {
         var line = JSONLine(event: "queue")
-        line.add("path", queue.path.string)
+        add(queue.path, to: &line)
         line.add(
             "contenders",
             queue.entries.enumerated().map { index, entry in
@@ -59,6 +74,11 @@ enum QueueText {
             })
         line.add("others", queue.others)
         return line
+    }
+
+    private static func add(_ path: NodePath, to line: inout JSONLine) {
+        line.add("path", path.string)
+        if let key = key(of: path) { line.add("key", key) }
     }
 
     private static func add(_ entry: QueueEntry, ahead: Int, holds: Bool, to line: inout JSONLine) {

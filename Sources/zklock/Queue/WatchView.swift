@@ -55,7 +55,7 @@ struct WatchView {
     private func line(_ queue: QueueSnapshot) -> String {
         let holder = queue.holder.map(QueueText.held) ?? "free"
         let waiting = "\(queue.waiting.count) waiting"
-        return "\(path): " + (isStale ? "no connection; last known: " : "") + "\(holder), \(waiting)"
+        return "\(QueueText.title(path)): " + (isStale ? "no connection; last known: " : "") + "\(holder), \(waiting)"
     }
 
     /// Overwrites the previous screen line by line to avoid flicker.

@@ -17,6 +17,7 @@ import ZooKeeperTestKit
         var holdingSinceMs: Int64?
         var label: String?
         var path: String?
+        var key: String?
         var waiting: Int?
     }
 
@@ -75,6 +76,26 @@ import ZooKeeperTestKit
                 }
             }
             #expect(ended.status == 0)
+        }
+    }
+
+    @Test func escapedKeysAreListed() async throws {
+        try await SharedServer.withRoot { configuration in
+            let zklock = try Zklock(configuration)
+            try await ZooKeeperClient.with(configuration) { client in
+                let orders = try client.keyedLock("/orders")
+                let leases = try await [orders.acquire("4711"), orders.acquire("eu/42")]
+                let locks = try contenders(try await zklock.run(["ls", "/orders", "--json"]).output)
+                #expect(locks.map(\.path) == ["/orders/4711", "/orders/eu%2F42"])
+                #expect(locks.map(\.key) == [nil, "eu/42"])
+                let queue = try contenders(try await zklock.run(["ls", "/orders/eu%2F42", "--json"]).output)
+                #expect(queue.map(\.key) == ["eu/42"])
+                for path in ["/orders", "/orders/eu%2F42"] {
+                    let table = try await zklock.run(["ls", path]).output
+                    #expect(table.contains(" eu/42"), "\(table)")
+                }
+                for lease in leases { await lease.release() }
+            }
         }
     }
 
