@@ -2,6 +2,7 @@ import ArgumentParser
 import ExampleSupport
 import Synchronization
 import ZooKeeper
+import ZooKeeperLocks
 
 /// Runs one instance in a child process. It handles every message, in random order.
 struct InstanceCommand: AsyncParsableCommand, Sendable {
@@ -19,7 +20,8 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
         try await untilInterrupted {
             let services = try Services(assignment.environment)
             try await ZooKeeperClient.with(assignment.environment.configuration("payment")) { client in
-                let processor = OrderProcessor(client: client, services: services, usesLocks: assignment.usesLocks)
+                let processor = OrderProcessor(
+                    locks: try client.keyedLock("/payment"), services: services, usesLocks: assignment.usesLocks)
                 let slowest = try await handle(Order.all(payments: assignment.payments).shuffled(), at: processor)
                 try sendToParent(Message.finished(slowestTransfer: slowest / .seconds(1)))
             }

@@ -1,20 +1,20 @@
-import ZooKeeper
 import ZooKeeperLocks
 
 /// Processes payments and transfers. A message may be redelivered to any instance at any time.
 struct OrderProcessor: Sendable {
-    var client: ZooKeeperClient
+    /// One lock for every order, account and article. Its znode exists only while it is in use.
+    var locks: KeyedLock
     var services: Services
     var usesLocks: Bool
 
     func handle(_ order: Order) async throws {
         switch order {
         case .payment(let key, let account, let article):
-            try await locked(["orders/\(key)", "accounts/\(account)", "stock/\(article)"]) { token in
+            try await locked([key, "account-\(account)", "article-\(article)"]) { token in
                 try await pay(key, account, article, token)
             }
         case .transfer(let key, let from, let to):
-            try await locked(["orders/\(key)", "accounts/\(from)", "accounts/\(to)"]) { token in
+            try await locked([key, "account-\(from)", "account-\(to)"]) { token in
                 try await transfer(key, from, to, token)
             }
         }
@@ -22,12 +22,11 @@ struct OrderProcessor: Sendable {
 
     /// Runs `body` with the locks of everything that the message affects. They are acquired atomically to avoid
     /// deadlock.
-    private func locked(_ names: [String], _ body: (FencingToken?) async throws -> Void) async throws {
+    private func locked(_ keys: [String], _ body: (FencingToken?) async throws -> Void) async throws {
         guard usesLocks else { return try await body(nil) }
-        let locks = try client.multiLock(names.map { "/payment/\($0)" })
         while true {
             do {
-                return try await locks.withLocks { lease in try await body(lease.fencingToken) }
+                return try await locks.withLocks(keys) { lease in try await body(lease.fencingToken) }
             } catch LockError.lost, is Ledger.StaleToken {
                 // Another instance may have continued this order. Retrying is safe because every step is idempotent.
                 continue
