@@ -5,6 +5,8 @@ import ZooKeeperLocks
 struct LockStore: Sendable {
     let client: ZooKeeperClient
 
+    private static let locks = "/lock-service/locks"
+
     /// Waits for the lock and returns its lease.
     ///
     /// - Parameter onPosition: Called with the number of contenders ahead whenever that may have changed.
@@ -13,6 +15,13 @@ struct LockStore: Sendable {
     ) async throws(LockError) -> Lease {
         var options = DistributedLock.Options()
         options.label = owner
+        // All versions of the service must use the same queue for a name. A keyed lock would escape some names, such as
+        // those with ":" or "@", so they use a plain lock.
+        if let keyed = try? client.keyedLock(Self.locks, options: options),
+            (try? keyed.path(of: name))?.string == path(name)
+        {
+            return try await keyed.acquire(name, onPosition: { onPosition($0.ahead) })
+        }
         let lock: DistributedLock
         do { lock = try client.lock(path(name), options: options) } catch { throw .session(error) }
         return try await lock.acquire { onPosition($0.ahead) }
@@ -23,7 +32,7 @@ struct LockStore: Sendable {
         try await client.queue(of: try NodePath(path(lock)))
     }
 
-    private func path(_ lock: String) -> String { "/lock-service/locks/\(lock)" }
+    private func path(_ lock: String) -> String { "\(Self.locks)/\(lock)" }
 
     // MARK: Instances
 
