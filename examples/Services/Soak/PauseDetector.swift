@@ -9,6 +9,7 @@ final class PauseDetector: Sendable {
 
     private let journal: Journal
     private let lastPause = Mutex<(end: ContinuousClock.Instant, waits: Waits)?>(nil)
+    private let lastReading = Mutex<(time: ContinuousClock.Instant, waits: Waits)?>(nil)
 
     /// Starts a thread that detects pauses for as long as this object exists.
     init(journal: Journal) {
@@ -34,8 +35,17 @@ final class PauseDetector: Sendable {
     /// thread that detects pauses does not.
     func recordSchedulingDelay(of contender: String) {
         guard let pause = lastPause.withLock({ $0 }), .now - pause.end < .seconds(1) else { return }
-        let longest = Self.waits().map { $0.value - pause.waits[$0.key, default: 0] }.max()
+        let longest = recentWaits().map { $0.value - pause.waits[$0.key, default: 0] }.max()
         if let longest { journal.write(wait: .nanoseconds(longest), of: contender) }
+    }
+
+    /// Returns a reading that is at most 5 ms old. Dozens of holders may be cancelled one after another, and a new
+    /// reading for each of them would itself delay the last cancellations.
+    private func recentWaits() -> Waits {
+        if let last = lastReading.withLock({ $0 }), .now - last.time < .milliseconds(5) { return last.waits }
+        let waits = Self.waits()
+        lastReading.withLock { $0 = (.now, waits) }
+        return waits
     }
 
     /// - Returns: An empty dictionary if the kernel does not provide scheduler statistics.

@@ -71,7 +71,9 @@ struct Run: Sendable {
         verdict.cancelledShutdowns = checker.shutdowns[.cancelled, default: 0]
         verdict.holdersInShutdown = checker.holdersInShutdown.count
         let left = try await nodesLeft(at: checker.paths.filter { !$0.hasPrefix(Paths.claims) } + [Paths.claimed])
-        let lost = checker.add(try TransactionLog(of: ensemble.ensemble.members), record.clock, left)
+        let log = try TransactionLog(of: ensemble.ensemble.members)
+        let lost = checker.add(log, record.clock, left)
+        (verdict.groupedTransactions, verdict.recreatedKeyPaths) = RunChecker.keyStatistics(in: log)
         let writes = try ledger.writes()
         checker.add(writes)
         verdict.refusedWrites = writes.count { !$0.isAccepted }

@@ -13,6 +13,8 @@ struct RunChecker {
     private var waits: [String: Duration] = [:]
     /// The last znode of each contender.
     private var nodes: [LockHistory.Contender: NodePath] = [:]
+    /// The last czxid that a contender reported for each znode.
+    private var czxids: [NodePath: Int64] = [:]
     /// The znodes that the servers deleted when their sessions ended.
     private var expired: Set<NodePath> = []
     /// How many workers began a shutdown of each kind.
@@ -68,7 +70,9 @@ struct RunChecker {
                 switch kind {
                 case .asked(let contender), .granted(let contender, _, _): open[contender, default: []].insert(path)
                 case .bodyEnded(let contender), .gaveUp(let contender): open[contender]?.remove(path)
-                case .entered(let contender, let node, _): nodes[contender] = node
+                case .entered(let contender, let node, let czxid):
+                    nodes[contender] = node
+                    czxids[node] = czxid
                 default: break
                 }
             }
@@ -90,12 +94,17 @@ struct RunChecker {
         var existing: [String: ContinuousClock.Instant] = [:]
         for transaction in log.transactions {
             guard let instant = clock.instant(of: transaction.time) else { continue }
+            // A transaction may change several queues. Its deletions come last here, because it may also create and
+            // delete a temporary znode.
             for node in transaction.created where transaction.isCommitted { existing[node] = instant }
             for node in transaction.deleted {
                 existing[node] = nil
                 guard transaction.isCommitted, let path = Self.parent(of: node), histories[path] != nil,
                     let node = try? NodePath(node)
                 else { continue }
+                // Sequence numbers restart when a queue's path is created again, so a contender that enters twice can
+                // receive the same name twice. Ignore the deletion of the earlier znode.
+                guard transaction.zxid >= czxids[node, default: .min] else { continue }
                 histories[path]?.add(.nodeDeleted(node), at: instant)
                 if transaction.endsSession { expired.insert(node) }
             }
@@ -107,6 +116,22 @@ struct RunChecker {
             lost[path] = min(lost[path] ?? instant, instant)
         }
         return lost
+    }
+
+    /// Counts how often the run exercised group commit and the deletion of key paths.
+    ///
+    /// - Returns: The number of transactions that entered or left the queues of several keys, and how often the path of
+    ///   a key was created after it had been deleted.
+    static func keyStatistics(in log: TransactionLog) -> (groupedTransactions: Int, recreatedPaths: Int) {
+        var (grouped, recreated, deleted) = (0, 0, Set<String>())
+        func isKey(_ path: String) -> Bool { parent(of: path) == Paths.keys }
+        for transaction in log.transactions where transaction.isCommitted && !transaction.endsSession {
+            let queues = (transaction.created + transaction.deleted).compactMap(parent(of:)).filter(isKey)
+            if Set(queues).count > 1 { grouped += 1 }
+            recreated += transaction.created.count { deleted.contains($0) }
+            deleted.formUnion(transaction.deleted.filter(isKey))
+        }
+        return (grouped, recreated)
     }
 
     private static func parent(of node: String) -> String? {

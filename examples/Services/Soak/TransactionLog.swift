@@ -22,6 +22,8 @@ struct TransactionLog {
     /// The transactions that create or delete znodes, in zxid order.
     private(set) var transactions: [Transaction] = []
 
+    init(_ transactions: [Transaction]) { self.transactions = transactions }
+
     init(of members: [TestServer]) throws {
         var counts: [Int64: (transaction: Transaction, members: Int)] = [:]
         for member in members {
@@ -40,9 +42,13 @@ struct TransactionLog {
 
     private static func read(_ directory: String) throws -> [Transaction] {
         try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0.hasPrefix("log.") }.flatMap {
-            let data = try Data(contentsOf: URL(filePath: "\(directory)/\($0)"), options: .alwaysMapped)
-            return data.withUnsafeBytes { transactions(in: Reader(bytes: $0)) }
+            transactions(inFile: try Data(contentsOf: URL(filePath: "\(directory)/\($0)"), options: .alwaysMapped))
         }
+    }
+
+    /// Returns the transactions in one log file that create or delete znodes.
+    static func transactions(inFile data: Data) -> [Transaction] {
+        data.withUnsafeBytes { transactions(in: Reader(bytes: $0)) }
     }
 
     private static func transactions(in file: Reader) -> [Transaction] {
@@ -81,6 +87,11 @@ struct TransactionLog {
         case 14:
             for _ in 0..<max(0, file.int32()) {
                 let type = file.int32()
+                // A failed transaction changes nothing, but the operations ahead of the error are logged unchanged.
+                guard type != -1 else {
+                    (transaction.created, transaction.deleted) = ([], [])
+                    return
+                }
                 let length = Int(max(0, file.int32()))
                 let end = file.offset + length
                 add(type, &file, to: &transaction)

@@ -29,6 +29,10 @@ struct Verdict: Report.Event {
     var smallestMargin: Double?
     /// How many writes the database rejected because of a stale token.
     var refusedWrites = 0
+    /// How many transactions entered or left the queues of several keys.
+    var groupedTransactions = 0
+    /// How often the path of a key was created after it had been deleted.
+    var recreatedKeyPaths = 0
     /// The directory with the workers' journals and the database, if there is a violation.
     var journals: String?
 
@@ -38,6 +42,8 @@ struct Verdict: Report.Event {
         let margin = smallestMargin.map {
             ", \(expiredHolders) of them at least \($0) s before their session expired"
         }
+        lines.append(
+            "keyed locks: \(groupedTransactions) grouped transactions, \(recreatedKeyPaths) key paths recreated")
         lines.append(
             "seed \(seed), \(minutes) min, ZooKeeper \(servers): \(violations.count) violations; \(grants) grants, "
                 + "\(faults) faults, longest gap \(longestGap) s, \(stoppedHolders) holders stopped in time\(margin ?? ""), "

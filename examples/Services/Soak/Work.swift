@@ -44,7 +44,8 @@ struct Work: Service {
         [
             ("lock 1", lock), ("lock 2", lock), ("queue", queue), ("turns 1", turns), ("turns 2", turns),
             ("reader", reader), ("writer", writer), ("permits", permits), ("two locks", twoLocks), ("stripes", stripes),
-            ("election", election), ("claims", claims), ("result", result),
+            ("election", election), ("claims", claims), ("result", result), ("key 1", sharedKey),
+            ("key 2", sharedKey), ("burst", burst),
         ]
     }
 
@@ -132,6 +133,38 @@ struct Work: Service {
         }
     }
 
+    private func sharedKey(_ random: inout SeededGenerator) async throws {
+        let key = Paths.sharedKeys[Int(random.next() % UInt64(Paths.sharedKeys.count))]
+        let timeout: Duration? = random.next() % 4 == 0 ? .milliseconds(Int(random.next() % 400)) : nil
+        try await attempt(key: key, timeout: timeout, for: holdLength(&random))
+        // Let the queues run empty, so that their paths are deleted while other workers are about to enter.
+        try await Task.sleep(for: .milliseconds(Int(random.next() % 100)))
+    }
+
+    /// Locks 16 keys concurrently and for the same time, so that their entries and releases share transactions.
+    private func burst(_ random: inout SeededGenerator) async throws {
+        var keys = Array(Paths.burstKeys(of: assignment.number).shuffled(using: &random).prefix(16))
+        // Another worker's key may be in use, which fails the transaction for all of its members. This must be rare,
+        // because a session stops grouping the keys that it has found to be contended.
+        let neighbour = assignment.number == 1 ? 2 : assignment.number - 1
+        if random.next() % 4 == 0, let key = Paths.burstKeys(of: neighbour).randomElement(using: &random) {
+            keys[keys.count / 2] = key
+        }
+        let length = holdLength(&random)
+        await withDiscardingTaskGroup { [keys] group in
+            // The journal records a failure, which must not cancel the other keys.
+            for key in keys { group.addTask { try? await attempt(key: key, for: length) } }
+        }
+        try await Task.sleep(for: .milliseconds(200 + Int(random.next() % 600)))
+    }
+
+    private func attempt(key: String, timeout: Duration? = nil, for length: Duration) async throws {
+        let lock = try client.keyedLock(Paths.keys, options: options)
+        try await attempt([lock.path(of: key).string], for: length) { body in
+            try await lock.withLock(key, timeout: timeout) { await body($0) }
+        }
+    }
+
     private func election(_ random: inout SeededGenerator) async throws {
         let election = try client.election(Paths.election)
         try await attempt([Paths.election], &random) { body in try await election.withLeadership { await body($0) } }
@@ -173,8 +206,14 @@ struct Work: Service {
         _ paths: [String], permits: Int = 1, isCounted: Bool = true, _ random: inout SeededGenerator,
         _ acquire: (_ body: (Lease) async -> Void) async throws -> Void
     ) async throws {
+        try await attempt(paths, permits: permits, isCounted: isCounted, for: holdLength(&random), acquire)
+    }
+
+    private func attempt(
+        _ paths: [String], permits: Int = 1, isCounted: Bool = true, for length: Duration,
+        _ acquire: (_ body: (Lease) async -> Void) async throws -> Void
+    ) async throws {
         let contender = newContender(permits: permits)
-        let length = holdLength(&random)
         for path in paths { journal.write(path, .asked(contender)) }
         var isGranted = false
         do {

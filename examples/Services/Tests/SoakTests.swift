@@ -11,6 +11,8 @@ extension ExampleTests {
         #expect(soak.number("gracefulShutdowns") ?? 0 > 0)
         #expect(soak.number("cancelledShutdowns") ?? 0 > 0)
         #expect(soak.number("holdersInShutdown") ?? 0 > 0)
+        #expect(soak.number("groupedTransactions") ?? 0 > 0)
+        #expect(soak.number("recreatedKeyPaths") ?? 0 > 0)
     }
 
     @Test(arguments: ["order", "writers"]) func soakDetectsDisabledSafetyRule(rule: String) async throws {
