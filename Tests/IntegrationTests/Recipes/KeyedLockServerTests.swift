@@ -10,9 +10,9 @@ import ZooKeeperTestKit
     private static let roundTrip = Duration.milliseconds(200)
 
     private func withSlowClient(_ body: (ZooKeeperClient, FaultProxy) async throws -> Void) async throws {
-        try await TestServer.withLongSessions { server in
+        try await TestServer.withLongSessions { server, configuration in
             try await FaultProxy.with(to: server) { proxy in
-                try await ZooKeeperClient.with(.toleratingRestarts(proxy.connectString)) { client in
+                try await ZooKeeperClient.with(configuration.with(servers: proxy.connectString)) { client in
                     try await client.keyedLock("/orders").withLock("first") { _ in }
                     try await body(client, proxy)
                 }

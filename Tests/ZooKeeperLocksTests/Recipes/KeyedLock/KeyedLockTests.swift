@@ -80,9 +80,9 @@ import ZooKeeperTestKit
                             holders[hot].add(-1)
                         }
                         if task % 8 == 7 {
-                            try await orders.withLocks(["hot-\(hot)", "extra-\(task)"], body)
+                            try await orders.withLocks(["hot-\(hot)", "extra-\(task)"]) { await body($0) }
                         } else {
-                            try await orders.withLock("hot-\(hot)", body)
+                            try await orders.withLock("hot-\(hot)") { await body($0) }
                         }
                     }
                 }
