@@ -59,8 +59,8 @@ import ZooKeeperTestKit
                     }
                 }
             }
-            // Only the container of the plain lock remains.
-            try await waitForChildren(of: orders.path, client, count: 1)
+            // At most the container of the plain lock remains.
+            try await waitForChildren(of: orders.path, client) { $0 <= 1 }
         }
     }
 

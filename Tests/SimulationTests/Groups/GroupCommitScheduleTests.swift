@@ -7,24 +7,27 @@ extension SimulationTests {
     @Suite(.serialized) struct GroupCommitScheduleTests {
         enum Mutation: CaseIterable, Sendable {
             case groupsWritesToOneQueue, resendsAfterLostResponse, reportsFailureToAllMembers
+            case skipsSequenceNumberInEveryQueue
 
             var injectedBugs: InjectedGroupBugs {
                 InjectedGroupBugs(
                     groupsWritesToOneQueue: self == .groupsWritesToOneQueue,
                     resendsAfterLostResponse: self == .resendsAfterLostResponse,
-                    reportsFailureToAllMembers: self == .reportsFailureToAllMembers)
+                    reportsFailureToAllMembers: self == .reportsFailureToAllMembers,
+                    skipsSequenceNumberInEveryQueue: self == .skipsSequenceNumberInEveryQueue)
             }
         }
 
         @Test func schedulesKeepExclusionAndTokenOrderAndLeaveNothingBehind() async {
             let seeds = Budget.seed.map { $0..<$0 + 1 } ?? Budget.seeds ?? 1..<(Budget.isFull ? 50_001 : 201)
-            var (grants, shared, failed, lost) = (0, 0, 0, 0)
+            var (grants, fastPathGrants, shared, failed, lost) = (0, 0, 0, 0, 0)
             for seed in seeds {
                 var world = GroupWorld(seed: seed, injectedBugs: .none)
                 let violations = world.run()
                 #expect(violations.isEmpty, "SIMULATION_SEED=\(seed): \(violations)")
                 if !violations.isEmpty { return }
                 grants += world.grants
+                fastPathGrants += world.fastPathGrants
                 shared += world.sharedTransactions
                 failed += world.failedTransactions
                 lost += world.lostTransactions
@@ -33,13 +36,18 @@ extension SimulationTests {
             print(
                 "\(seeds.count) schedules: \(grants) grants, \(shared) shared transactions, \(failed) failed, \(lost) lost"
             )
-            #expect(seeds.count == 1 || grants > seeds.count && shared > failed && failed > 0 && lost > 0)
+            #expect(seeds.count == 1 || fastPathGrants > 0 && shared > failed && failed > 0 && lost > 0)
         }
 
         @Test(arguments: Mutation.allCases) func injectedBugIsDetected(mutation: Mutation) async {
-            for seed in UInt64(1)..<1000 {
+            for seed in UInt64(1)..<5000 {
                 var world = GroupWorld(seed: seed, injectedBugs: mutation.injectedBugs)
-                if let violation = world.run().first { return print("\(mutation): seed \(seed): \(violation)") }
+                if let violation = world.run().first {
+                    var correct = GroupWorld(seed: seed, injectedBugs: .none)
+                    let violations = correct.run()
+                    #expect(violations.isEmpty, "seed \(seed) also fails without the bug")
+                    return print("\(mutation): seed \(seed): \(violation)")
+                }
                 await Task.yield()
             }
             Issue.record("\(mutation) was not detected")

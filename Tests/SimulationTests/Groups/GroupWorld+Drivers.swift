@@ -15,16 +15,22 @@ extension GroupWorld {
         switch action {
         case .create(let prefix):
             if isKey, !contenders[id].hasJoined { clients[client].keys.join(path) }
-            contenders[id].hasJoined = isKey
+            (contenders[id].hasJoined, contenders[id].lastSequence) = (isKey, nil)
             if machine.expectsEmptyQueue {
                 return submit(.enter(prefix: prefix, record: [], acl: [.open], createsPath: isKey), for: id)
             }
+            send(clients[client].writes.flush(path), in: client)
             if isKey {
                 let request = Request.create(path, data: ParentData.empty, mode: .container, acl: [.open])
                 clients[client].requests.append((request, .ignored))
             }
         case .delete(let name, _) where machine.isReleasingWithoutContention:
             return submit(.leave(name: name), for: id)
+        case .yield(let own):
+            for other in contenders.indices
+            where contenders[other].client == client && contenders[other].machine.awaited == own.name {
+                post(.predecessorYielded(own.name), to: other)
+            }
         case .grant(let own):
             grants += 1
             contenders[id].own = own
@@ -74,6 +80,9 @@ extension GroupWorld {
     mutating func deliver(_ message: Message, to client: Int) {
         switch message {
         case .event(let id, let event): post(event, to: id)
+        case .response(.contender(let id, .createParents(let step)), .failure(let failure))
+        where failure.code == .nodeExists:
+            post(.parentsCreated(step: step, .success(())), to: id)
         case .response(.contender(let id, let request), let result):
             post(request.event(result.map { .init($0, in: Int64(client + 1)) }), to: id)
         case .response(.ungrouped(let member), let result):
@@ -103,15 +112,33 @@ extension GroupWorld {
     }
 
     private mutating func complete(_ member: Member, _ result: Result<QueueWrite.Outcome, RequestFailure>) {
-        let (id, path) = (member.context, member.write.path)
+        let (id, path, client) = (member.context, member.write.path, contenders[member.context].client)
         switch member.write.kind {
         case .enter(let prefix, _, _, let createsPath):
-            let isFirst = createsPath && (try? result.get()) != nil
-            if isFirst { clients[contenders[id].client].keys.recordPathCreated(path) }
+            var isFirst = false
+            switch result {
+            case .success where createsPath:
+                isFirst = true
+                clients[client].keys.recordPathCreated(path)
+            case .success(let outcome):
+                guard let numbers = outcome.sequenceNumbers else { break }
+                contenders[id].lastSequence = numbers.upperBound
+                isFirst =
+                    clients[client].fastPaths[path]?.recordCreate(
+                        sequence: numbers.lowerBound, through: numbers.upperBound) ?? false
+                if isFirst { fastPathGrants += 1 }
+            case .failure(let failure): if failure.code == .nodeExists { clients[client].keys.recordContention(path) }
+            }
             post(
                 QueueMachine.QueueRequest.create(prefix: prefix).event(result.map(\.response), isFirst: isFirst), to: id
             )
-        case .leave(let name): post(.deleted(name: name, result.map { _ in }), to: id)
+        case .leave(let name):
+            if case .success = result, contenders[id].machine.firstNode?.string == name,
+                let last = contenders[id].lastSequence
+            {
+                clients[client].fastPaths[path]?.recordDelete(sequence: last)
+            }
+            post(.deleted(name: name, result.map { _ in }), to: id)
         case .deletePath: break
         }
     }

@@ -3,7 +3,8 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
-/// Sessions that take plain and keyed locks through the production ``QueueMachine``, ``GroupCommit`` and ``KeyTable``.
+/// Sessions that take plain and keyed locks through the production ``QueueMachine``, ``GroupCommit``,
+/// ``KeyTable`` and `UncontendedFastPath`.
 ///
 /// A seed chooses the order of all steps, and the faults: lost connections, crashes, cancellations, and the deletion of
 /// empty key paths and of released znodes by other clients.
@@ -28,6 +29,15 @@ struct GroupWorld {
     struct Client {
         var writes: GroupCommit<Int>
         var keys = KeyTable()
+        /// The plain paths are never deleted, so their watches stay set.
+        var fastPaths = Dictionary(
+            uniqueKeysWithValues: GroupWorld.plainPaths.map { path in
+                var settings = UncontendedFastPath.InjectedBugs()
+                settings.minimumStreak = 1
+                var fastPath = UncontendedFastPath(settings)
+                if let attempt = fastPath.requestWatchIfNeeded() { fastPath.recordWatchSet(attempt) }
+                return (path, fastPath)
+            })
         var requests: [(request: Request, purpose: Purpose)] = []
         var inbox: [Message] = []
         var hasCrashed = false
@@ -39,11 +49,12 @@ struct GroupWorld {
         var machine: QueueMachine
         var hasJoined = false
         var own: QueueMachine.OwnNode?
+        var lastSequence: Int32?
     }
 
     static let keyedParent = NodePath(unchecked: "/keys")
     static let keyPaths = (0..<8).map { keyedParent.appending(unchecked: "\($0)") }
-    static let plainPaths = (0..<2).map { NodePath(unchecked: "/plain\($0)") }
+    static let plainPaths = (0..<6).map { NodePath(unchecked: "/plain\($0)") }
 
     var random: SplitMix
     var tree = DataTree()
@@ -55,6 +66,7 @@ struct GroupWorld {
     var lastTokens: [NodePath: Int64] = [:]
     var violations: [String] = []
     var hasLostCleanups = false
+    var fastPathGrants = 0
     var (grants, sharedTransactions, failedTransactions, lostTransactions) = (0, 0, 0, 0)
 
     init(seed: UInt64, injectedBugs: InjectedGroupBugs) {

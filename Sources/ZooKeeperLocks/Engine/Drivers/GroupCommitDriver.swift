@@ -28,6 +28,11 @@ final class GroupCommitDriver: Sendable {
         }
     }
 
+    /// Sends any waiting write to this queue now.
+    func flush(_ path: NodePath, in session: Session) {
+        if let group = machine.withLock({ $0.flush(path) }) { send(group, in: session) }
+    }
+
     private func send(_ member: Member, in session: Session) {
         session.submit(member.write.request, deadline: member.context.deadline) { [self] result in
             if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }

@@ -79,7 +79,9 @@ extension MultiLockDriver {
         contents.record = Owner.record(configuration)
         let request = queueRequest.request(on: paths, lockQueue.policy, contents)
         joinKeys(entry)
-        createKeyPaths(entry)
+        let writes = entry.session.services.writes
+        for path in paths { writes.flush(path, in: entry.session) }
+        if lockQueue.policy.pathIsTemporary { createPathsAhead(entry) }
         entry.session.submit(request, deadline: deadline) { [self] result in
             let result = result.mapError { failure in
                 // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
@@ -105,7 +107,12 @@ extension MultiLockDriver {
                 ensureExists(path, ParentData.empty, entry) { entry.post(.parentCreated(step: step, queue: queue, $0)) }
             }
         }
-        guard let stripes else { return withKeyedParent(entry, createAll) }
+        guard let stripes else {
+            return createKeyedParent(entry) { [paths] failure in
+                guard let failure else { return createAll() }
+                for queue in paths.indices { entry.post(.parentCreated(step: step, queue: queue, .failure(failure))) }
+            }
+        }
         ensureExists(stripes.path, stripes.layout.data, entry) { [paths] result in
             if case .success = result { return createAll() }
             for queue in paths.indices { entry.post(.parentCreated(step: step, queue: queue, result)) }
@@ -117,7 +124,10 @@ extension MultiLockDriver {
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         let (session, deadline) = (entry.session, deadline)
-        session.ensureExists(path, data: data, acl: configuration.acl, from: stripes?.path, deadline: deadline) {
+        session.ensureExists(
+            path, data: data, acl: configuration.acl, from: stripes?.path ?? configuration.keyedParent,
+            deadline: deadline
+        ) {
             result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else { return handler(result) }
             // This path may already exist while another one is missing. Check, because a client without the `create`

@@ -13,7 +13,8 @@ extension QueueDriver {
             list(path, joining: step == QueueMachine.refreshPositionStep, entry) { .listed(step: step, $0) }
         case .listAndWatch: listAndWatch(queueRequest, in: 0, entry)
         case .createParents:
-            withKeyedParent(entry) { [self] in
+            createKeyedParent(entry) { [self] failure in
+                if let failure { return entry.post(queueRequest.event(.failure(failure))) }
                 entry.session.ensureExists(
                     path, data: lockQueue.parentData, acl: configuration.acl,
                     from: configuration.isWithinRecipe ? path.parent : nil, deadline: deadline
@@ -48,11 +49,11 @@ extension QueueDriver {
     private func create(_ prefix: String, _ entry: Entry) {
         let policy = lockQueue.policy
         let record = Owner.record(configuration, takesTurns: takesTurns)
-        let expectsEmptyQueue = withCore { core in
+        let (expectsEmptyQueue, parentAttempts) = withCore { core in
             // Keep the record only for contenders that may write it again, because thousands of others may be waiting.
             if policy.isSemaphore || policy.claim == .write { core.driverState.record = record }
             core.driverState.usedExtraSequenceNumber = false
-            return core.machine.expectsEmptyQueue
+            return (core.machine.expectsEmptyQueue, core.machine.parentAttempts)
         }
         joinKeys(entry)
         let createsPath = policy.pathIsTemporary && expectsEmptyQueue
@@ -64,7 +65,9 @@ extension QueueDriver {
             }
         }
         // A listing follows immediately and must include the new znode, so this write cannot wait for a group.
-        createKeyPaths(entry)
+        entry.session.services.writes.flush(path, in: entry.session)
+        // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
+        if policy.pathIsTemporary || parentAttempts > 1 { createPathsAhead(entry) }
         entry.session.submit(write.request, deadline: deadline) {
             entry.driver.created(write.outcome(of: $0), createsPath: false, entry)
         }
@@ -79,11 +82,9 @@ extension QueueDriver {
         case .failure(let failure) where createsPath && failure.code == .nodeExists:
             entry.session.services.keys.table.withLock { $0.recordContention(path) }
         case .success(let outcome) where !lockQueue.policy.isSemaphore && !lockQueue.policy.pathIsTemporary:
-            guard case .created(let own) = outcome.response, let number = SequenceNumber(ofName: own.name)?.rawValue
-            else { break }
-            let last = outcome.skipsSequenceNumber && number < .max ? number + 1 : number
-            isFirst = entry.session.recordCreate(sequence: number, through: last, in: path)
-            if last != number { withCore { $0.driverState.usedExtraSequenceNumber = true } }
+            guard let numbers = outcome.sequenceNumbers else { break }
+            isFirst = entry.session.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
+            if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
         case .success, .failure: break
         }
         entry.post(QueueMachine.QueueRequest.create(prefix: "").event(result.map(\.response), isFirst: isFirst))

@@ -118,6 +118,31 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func dataWrittenToAKeyPathDuringTheHoldIsNotDeleted() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with { client in
+            let orders = try client.keyedLock("/orders")
+            try await orders.withLock("first") { _ in }
+            try await orders.withLock("a") { _ = try await client.set($0.path, data: [1]) }
+        }
+        try await ensemble.with { client in
+            let (data, _) = try await client.get(NodePath("/orders/a"))
+            #expect(data == [1])
+        }
+    }
+
+    @Test func missingDeletePermissionIsLoggedOnce() async throws {
+        let lines = Recorder<String>()
+        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+            let orders = try client.keyedLock("/orders")
+            var acl = ACL.open
+            acl.permissions = [.read, .create]
+            try await client.create(orders.path, acl: [acl])
+            for key in ["a", "b"] { try await orders.withLock(key) { _ in } }
+        }
+        #expect(lines.all.count { $0.contains("the 'delete' permission") } == 1)
+    }
+
     @Test func closingTheClientWaitsUntilItsKeyPathsAreDeleted() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in

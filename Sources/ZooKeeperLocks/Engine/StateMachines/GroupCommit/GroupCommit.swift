@@ -76,6 +76,12 @@ struct GroupCommit<Context: Sendable>: Sendable {
         return full.map { .send($0) } ?? .wait
     }
 
+    /// Returns the open group if it writes to this queue. Send it before a write to the same queue that bypasses the
+    /// groups, so that a later contender does not overtake an earlier one.
+    mutating func flush(_ path: NodePath) -> [Member]? {
+        !open.isEmpty && openPaths.contains(path) ? closeGroup() : nil
+    }
+
     /// Records a response to a request with a single write, and returns the group to send next, if any.
     mutating func completeRequest() -> [Member]? {
         inFlight -= 1
@@ -92,7 +98,11 @@ struct GroupCommit<Context: Sendable>: Sendable {
         switch result {
         case .success(let reply):
             penalty /= 2
-            resolution = QueueWrite.outcomes(of: writes, reply).map { .succeeded($0) } ?? .failed(.unexpectedReply)
+            var outcomes = QueueWrite.outcomes(of: writes, reply)
+            if injectedBugs.skipsSequenceNumberInEveryQueue {
+                outcomes = outcomes?.map { .init(response: $0.response, skipsSequenceNumber: true) }
+            }
+            resolution = outcomes.map { .succeeded($0) } ?? .failed(.unexpectedReply)
         case .failure(let failure) where failure.outcomeIsUnknown && !injectedBugs.resendsAfterLostResponse:
             // The transaction may have been executed. Each contender recovers as it would from its own lost response.
             resolution = .failed(failure)
@@ -128,6 +138,9 @@ struct InjectedGroupBugs: Hashable, Sendable {
     var resendsAfterLostResponse = false
     /// Bug: reports the failure of one write to all members of its transaction.
     var reportsFailureToAllMembers = false
+    /// Bug: attributes the next sequence number of every queue to the temporary znode, although another contender may
+    /// have received it.
+    var skipsSequenceNumberInEveryQueue = false
 
     static let none = InjectedGroupBugs()
 }

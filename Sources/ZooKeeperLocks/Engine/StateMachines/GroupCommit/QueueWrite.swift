@@ -8,7 +8,7 @@ struct QueueWrite: Sendable {
         case enter(prefix: String, record: [UInt8], acl: [ACL], createsPath: Bool)
         /// Deletes a contender's znode.
         case leave(name: String)
-        /// Deletes the queue's path, which fails unless the queue is empty.
+        /// Deletes the queue's path, which fails unless the queue is empty and its data is unchanged.
         case deletePath
     }
 
@@ -16,6 +16,14 @@ struct QueueWrite: Sendable {
         var response = QueueMachine.QueueResponse.done
         /// Whether the transaction's temporary znode used up the next sequence number of this queue.
         var skipsSequenceNumber = false
+
+        /// The sequence numbers that an entry used up, beginning with that of the contender's znode.
+        var sequenceNumbers: ClosedRange<Int32>? {
+            guard case .created(let own) = response, let number = SequenceNumber(ofName: own.name)?.rawValue else {
+                return nil
+            }
+            return number...(skipsSequenceNumber && number < .max ? number + 1 : number)
+        }
     }
 
     var path: NodePath
@@ -38,7 +46,7 @@ struct QueueWrite: Sendable {
             .create(path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
         case .enter: Self.transaction([self])
         case .leave(let name): .delete(path.appending(unchecked: name), version: nil)
-        case .deletePath: .delete(path, version: nil)
+        case .deletePath: .delete(path, version: 0)
         }
     }
 
@@ -61,7 +69,7 @@ struct QueueWrite: Sendable {
                     .create(write.path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
                 )
             case .leave(let name): operations.append(.delete(write.path.appending(unchecked: name), version: nil))
-            case .deletePath: operations.append(.delete(write.path, version: nil))
+            case .deletePath: operations.append(.delete(write.path, version: 0))
             }
         }
         if let host = writes.first(where: \.isEntry) {

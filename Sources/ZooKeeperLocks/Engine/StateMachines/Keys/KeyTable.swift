@@ -48,6 +48,10 @@ struct KeyTable: Sendable {
         contended.insert(path)
     }
 
+    mutating func forgetContention() {
+        contended.removeAll()
+    }
+
     /// Records that a contender has left the queue. If it returns a cleanup, call ``completeCleanup(_:)`` afterwards.
     mutating func leave(_ path: NodePath, hasWaited: Bool) -> Cleanup? {
         guard let index = keys.index(forKey: path) else { return nil }

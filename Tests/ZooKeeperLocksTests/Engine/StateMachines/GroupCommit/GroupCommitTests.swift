@@ -32,6 +32,13 @@ import ZooKeeper
         #expect([0, 1, 2, 1, 1].map { add(member($0), to: &machine) } == [[0], [], [], [1, 2], [1]])
     }
 
+    @Test func flushSendsTheOpenGroupOnlyIfItWritesToThatQueue() {
+        var machine = GroupCommit<Int>(window: 1)
+        for queue in 0..<3 { _ = machine.add(member(queue)) }
+        #expect(machine.flush(member(7).write.path) == nil)
+        #expect(machine.flush(member(2).write.path)?.map(\.context) == [1, 2])
+    }
+
     @Test(arguments: [0, 20_000, Owner.maximumPayloadLength])
     func transactionsStayWithinTheSizeLimits(recordSize: Int) {
         var machine = GroupCommit<Int>(window: 1)
