@@ -44,7 +44,8 @@ extension DistributedLock {
         /// failing. Both lock values must have this option, the same path and the same client.
         ///
         /// The option also applies to both sides of a ``DistributedReadWriteLock`` and to the permits of a
-        /// ``DistributedSemaphore``. ``MultiLock`` and ``StripedLock`` reject it.
+        /// ``DistributedSemaphore``. ``MultiLock`` and ``StripedLock`` reject it, and so do the methods of
+        /// ``KeyedLock`` that take an array of keys.
         ///
         /// Nesting is tracked with a task-local value, so tasks that the body starts with `async let`, a task group or
         /// `Task { }` also join the lease. Tasks started with `Task.detached` do not. Tasks join one at a time, in the

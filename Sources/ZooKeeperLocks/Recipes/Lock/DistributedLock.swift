@@ -26,8 +26,8 @@ public import ZooKeeper
 ///
 /// - Important: Use lock paths for long-lived resources, such as a shop, a table or one of a few thousand customers.
 ///   The servers delete about 10,000 containers per minute (`znode.container.maxPerMinute`), and an application that
-///   locks a new path for each order or request can create them faster than that. For such keys, use a ``StripedLock``,
-///   which maps any number of keys to a fixed number of paths.
+///   locks a new path for each order or request can create them faster than that. For such keys, use a ``KeyedLock``,
+///   which deletes each key's path after use.
 public struct DistributedLock: Sendable {
     /// The path of the lock.
     public var path: NodePath { queue.path }

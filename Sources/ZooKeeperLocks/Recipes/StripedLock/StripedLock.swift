@@ -9,6 +9,9 @@ public import ZooKeeper
 /// try await orders.withLocks(["order-4711", "order-4712"]) { lease in try await merge(4711, 4712) }
 /// ```
 ///
+/// For most applications, use a ``KeyedLock``, which never makes a task wait for the holder of a different key. Use a
+/// striped lock if you need a fixed limit on the number of lock paths. See <doc:StripedLocks> for the other cases.
+///
 /// Each stripe is a separate lock with a path such as `<path>/stripe-00007`. A key's stripe is its ``StripeHash``
 /// (64-bit FNV-1a of the key's UTF-8 bytes) modulo the number of stripes.
 ///
