@@ -195,7 +195,7 @@ struct DoctorCommand: AsyncParsableCommand {
     static func adviceOnPaths(count: Int) -> String? {
         guard count >= containersRemovedPerMinute else { return nil }
         return
-            "if each order or request has its own lock path, use a StripedLock: "
+            "if each order or request has its own lock path, use a KeyedLock or a StripedLock: "
             + "servers remove \(containersRemovedPerMinute) unused paths per minute, or as many as -Dznode.container.maxPerMinute allows"
     }
 
