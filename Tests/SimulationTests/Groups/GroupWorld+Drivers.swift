@@ -106,6 +106,8 @@ extension GroupWorld {
                 return clients[client].keys.completeCleanup(path)
             }
             clients[client].requests.append((deletion, .cleanup(path)))
+        case .response(.cleanup(let path), .failure(let failure)) where failure.code == .badVersion:
+            clients[client].requests.append((.get(path, watch: nil), .inspection(path)))
         case .response(.cleanup(let path), _): clients[client].keys.completeCleanup(path)
         case .response(.ignored, _): break
         }

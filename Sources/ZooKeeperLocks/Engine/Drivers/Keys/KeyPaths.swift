@@ -33,8 +33,10 @@ final class KeyPaths: Sendable {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         switch cleanup {
         case .delete:
-            deletions.submit(QueueWrite(path: path, kind: .deletePath), in: session, deadline: deadline) {
-                complete($0.failureCode)
+            deletions.submit(QueueWrite(path: path, kind: .deletePath), in: session, deadline: deadline) { [self] in
+                // The data has changed, probably because another session's holder recorded itself there.
+                guard $0.failureCode == .badVersion else { return complete($0.failureCode) }
+                deleteIfEmpty(path, in: session, deadline: deadline, completion: complete)
             }
         case .inspect: deleteIfEmpty(path, in: session, deadline: deadline, completion: complete)
         }
