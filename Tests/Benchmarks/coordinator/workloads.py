@@ -118,7 +118,7 @@ def _keys(name, title, tasks, cycles, hot_keys=0):
 ALL = [
     Workload(
         "W1", "W1", "W1 a free lock: acquire and release", {"workload": "cycle", "locks": 1, "cycles": 400},
-        _median, "µs p50", (24, 12), warm_up=(6, 2), scale={"cycles": 120},
+        _median, "µs p50", (12, 12), warm_up=(4, 2), scale={"cycles": 120},
     ),
     Workload(
         "W1-background", "W1-background", "W1 with a release in the background, where there is one",
