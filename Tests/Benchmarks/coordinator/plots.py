@@ -31,8 +31,13 @@ def _draw(axes, curves, label, title, y_label):
     for name, points in curves.items():
         sizes = [size for size, _ in points]
         emphasis = {"linewidth": 2.5, "color": "black"} if name == "ours" else {"linewidth": 1.3}
-        axes.plot(sizes, [row["median"] for _, row in points], marker="o", markersize=4, label="this package" if name == "ours" else name, **emphasis)
+        axes.plot(sizes, [row["median"] for _, row in points], marker="o", markersize=4, label={"ours": "this package", "floor-loop": "raw C (floor-loop)"}.get(name, name), **emphasis)
     axes.set(xscale="log", yscale="log", xlabel=label, ylabel=y_label, title=title)
+    axes.xaxis.set_major_formatter("{x:,.0f}")
+    axes.yaxis.set_major_formatter("{x:,.0f}")
+    axes.set_yticks([step * 10**power for power in range(7) for step in (1, 2, 3, 5)])
+    axes.autoscale()
+    axes.yaxis.set_minor_formatter("")
     axes.grid(True, which="both", alpha=0.25)
     axes.legend(fontsize=8)
 
