@@ -61,7 +61,7 @@ package final class RunningBody: Sendable {
             if state.holder != nil { state.task = task }
             return state.isCancelled
         }
-        if isCancelled { deliverCancellation(to: task) }
+        if isCancelled { cancellations.deliver(to: task) }
         return task
     }
 
@@ -81,39 +81,9 @@ package final class RunningBody: Sendable {
         let task = state.withLock { state -> Task<Void, any Error>? in
             guard !state.isCancelled, state.holder != nil else { return nil }
             state.isCancelled = true
-            cancellations.begin()
+            cancellations.announce()
             return state.task
         }
-        if let task { deliverCancellation(to: task) }
-    }
-
-    private func deliverCancellation(to task: Task<Void, any Error>) {
-        // Cancellation handlers run application code, which must not be able to block one of the client's threads.
-        DetachedThread.start("zk-stop") { [cancellations] in
-            task.cancel()
-            cancellations.end()
-        }
-    }
-}
-
-/// Counts the cancellations that have been requested for a client's bodies but not yet delivered to their tasks.
-package final class BodyCancellations: Sendable {
-    private let state = Locked<(count: Int, delivered: Promise<Void>?)>((0, nil))
-
-    fileprivate func begin() {
-        state.withLock { $0 = ($0.count + 1, $0.delivered ?? Promise()) }
-    }
-
-    fileprivate func end() {
-        let delivered = state.withLock { state in
-            state.count -= 1
-            return state.count == 0 ? state.delivered.take() : nil
-        }
-        delivered?.resolve(())
-    }
-
-    /// Returns when every requested cancellation has been delivered, or when the calling task is cancelled.
-    package func waitUntilDelivered() async {
-        _ = await state.withLock(\.delivered)?.valueUnlessCancelled()
+        if let task { cancellations.deliver(to: task) }
     }
 }

@@ -150,8 +150,7 @@ struct Work: Service {
         if random.next() % 4 == 0, let key = Paths.burstKeys(of: neighbour).randomElement(using: &random) {
             keys[keys.count / 2] = key
         }
-        // Bursts exercise shared transactions, so they hold their keys briefly. The shared keys cover long holds.
-        let length = min(holdLength(&random), assignment.holdLength ?? .milliseconds(20))
+        let length = holdLength(&random)
         await withDiscardingTaskGroup { [keys] group in
             // The journal records a failure, which must not cancel the other keys.
             for key in keys { group.addTask { try? await attempt(key: key, for: length) } }

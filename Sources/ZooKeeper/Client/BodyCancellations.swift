@@ -1,0 +1,101 @@
+import Locking
+
+/// Cancels the tasks of a client's bodies, on threads that the client does not depend on.
+///
+/// Cancellation handlers run application code, which must not be able to block the event loop or the timer thread. When
+/// a lease ends, all holders of the session are cancelled together, and starting a thread for each would delay the last
+/// ones past the end of the lease. One thread therefore cancels them in turn, and more threads join it only if it falls
+/// behind.
+package final class BodyCancellations: Sendable {
+    private struct State {
+        /// The tasks to cancel, in order.
+        var queue: ArraySlice<Task<Void, any Error>> = []
+        /// The number of tasks that threads have taken from the queue so far.
+        var takenCount = 0
+        var threadCount = 0
+        var isCheckScheduled = false
+        /// The number of cancellations that have been announced but not yet delivered.
+        var pendingCount = 0
+        var delivered: Promise<Void>?
+    }
+
+    private let state = Locked(State())
+    private let checkInterval: Duration
+
+    /// - Parameter checkInterval: How long tasks may stay in the queue before more threads are started.
+    init(checkInterval: Duration = .milliseconds(2)) { self.checkInterval = checkInterval }
+
+    /// Announces one call of ``deliver(to:)``, so that ``waitUntilDelivered()`` waits for it.
+    func announce() {
+        state.withLock { state in
+            state.pendingCount += 1
+            state.delivered = state.delivered ?? Promise()
+        }
+    }
+
+    /// Cancels `task` on another thread. Never blocks.
+    func deliver(to task: Task<Void, any Error>) {
+        let needsThread = state.withLock { state in
+            state.queue.append(task)
+            guard state.threadCount == 0 else {
+                scheduleCheck(&state)
+                return false
+            }
+            state.threadCount = 1
+            return true
+        }
+        if needsThread { startThread() }
+    }
+
+    /// Returns when every announced cancellation has been delivered, or when the calling task is cancelled.
+    package func waitUntilDelivered() async {
+        _ = await state.withLock(\.delivered)?.valueUnlessCancelled()
+    }
+
+    private func startThread() {
+        DetachedThread.start("zk-stop") { [self] in
+            while let task = takeNext() {
+                task.cancel()
+                let delivered = state.withLock { state in
+                    state.pendingCount -= 1
+                    return state.pendingCount == 0 ? state.delivered.take() : nil
+                }
+                delivered?.resolve(())
+            }
+        }
+    }
+
+    /// Returns the next task, or `nil` if the calling thread must exit.
+    private func takeNext() -> Task<Void, any Error>? {
+        state.withLock { state in
+            guard let task = state.queue.popFirst() else {
+                // A slice retains the elements that were removed from it.
+                state.queue = []
+                state.threadCount -= 1
+                return nil
+            }
+            state.takenCount += 1
+            return task
+        }
+    }
+
+    private func scheduleCheck(_ state: inout State) {
+        guard !state.isCheckScheduled else { return }
+        state.isCheckScheduled = true
+        TimerThread.shared.schedule(at: .now + checkInterval) { [self, taken = state.takenCount] in
+            addThreads(takenBefore: taken)
+        }
+    }
+
+    /// Adds one thread if tasks are still queued, or doubles the number of threads if handlers are blocking all of them.
+    private func addThreads(takenBefore: Int) {
+        let count = state.withLock { state in
+            state.isCheckScheduled = false
+            let count = min(state.queue.count, state.takenCount == takenBefore ? state.threadCount : 1)
+            state.threadCount += count
+            if count > 0 { scheduleCheck(&state) }
+            return count
+        }
+        for _ in 0..<count { startThread() }
+    }
+}

@@ -1,0 +1,56 @@
+import Foundation
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+
+@Suite(.lightweight) struct BodyCancellationsTests {
+    /// Returns tasks that have all installed `handler` as their cancellation handler.
+    private func startTasks(_ count: Int, handler: @escaping @Sendable () -> Void) async -> [Task<Void, any Error>] {
+        let (started, ready) = (Counter(), Promise<Void>())
+        let tasks = (0..<count).map { _ in
+            Task {
+                try await withTaskCancellationHandler {
+                    if started.add() == count { ready.resolve(()) }
+                    try await Task.sleep(for: .seconds(600))
+                } onCancel: {
+                    handler()
+                }
+            }
+        }
+        await ready.value()
+        return tasks
+    }
+
+    private func cancel(_ tasks: [Task<Void, any Error>], with cancellations: BodyCancellations) {
+        for task in tasks {
+            cancellations.announce()
+            cancellations.deliver(to: task)
+        }
+    }
+
+    @Test func simultaneousCancellationsShareOneThread() async {
+        let (threads, allQueued) = (Recorder<Int>(), Latch())
+        let tasks = await startTasks(200) { if threads.append(pthread_self().hashValue) == 1 { allQueued.wait() } }
+        let cancellations = BodyCancellations(checkInterval: .seconds(600))
+        cancel(tasks, with: cancellations)
+        allQueued.open()
+        await cancellations.waitUntilDelivered()
+        #expect(threads.all.count == 200)
+        #expect(Set(threads.all).count == 1)
+    }
+
+    /// A blocked handler also blocks the pool thread of its task, so the handlers must not depend on a task to resume.
+    @Test func blockedHandlersDoNotPreventOtherCancellations() async {
+        let (entered, seenOnReturn, allEntered) = (Counter(), Recorder<Int>(), Latch())
+        let tasks = await startTasks(40) {
+            if entered.add() < 40 { allEntered.wait(atMost: .seconds(10)) }
+            seenOnReturn.append(entered.value)
+            allEntered.open()
+        }
+        let cancellations = BodyCancellations()
+        cancel(tasks, with: cancellations)
+        await cancellations.waitUntilDelivered()
+        #expect(seenOnReturn.all == Array(repeating: 40, count: 40))
+    }
+}
