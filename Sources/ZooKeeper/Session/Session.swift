@@ -53,6 +53,8 @@ package final class Session: Sendable {
         var deferredWork: [@Sendable () -> Void] = []
         /// The listings in flight, keyed by the path of the parent znode.
         var listings: [NodePath: Listing] = [:]
+        /// How many of those listings have not been submitted yet.
+        var unsubmittedListingCount = 0
         var fastPaths = FastPaths()
         var shutdown: Shutdown?
         /// The number of cleanups that a shutdown must wait for.

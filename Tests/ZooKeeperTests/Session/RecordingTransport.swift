@@ -9,6 +9,8 @@ final class RecordingTransport: Transport {
     let submitError = Locked<TransportError?>(nil)
     /// Called whenever a request is rejected, before the error is returned to the session.
     let onRejection = Locked<@Sendable () -> Void>({})
+    /// Called once, when the next request is submitted but before it is recorded.
+    let beforeNextRequest = Locked<(@Sendable () -> Void)?>(nil)
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
     var hasNoConnection: Bool { false }
@@ -19,6 +21,7 @@ final class RecordingTransport: Transport {
             onRejection.withLock { $0 }()
             return refusal
         }
+        beforeNextRequest.withLock { $0.take() }?()
         requests.withLock { $0.append((request, id)) }
         return nil
     }

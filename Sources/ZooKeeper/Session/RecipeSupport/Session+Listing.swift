@@ -51,14 +51,19 @@ extension Session {
     package func list(
         _ path: NodePath, within timeout: Duration, joining isJoining: Bool = false, handler: @escaping ListHandler
     ) {
-        let isInFlight = core.withLock { core in
-            core.listings.change(path) { listing in
-                guard listing?.add(handler, isJoining) == nil else { return true }
+        let (isFirst, isSeparate) = core.withLock { core in
+            // Another thread may still be about to submit the listing, which the caller's next request would overtake.
+            if isJoining, core.unsubmittedListingCount > 0, core.listings[path] != nil { return (false, true) }
+            let isFirst = core.listings.change(path) { listing in
+                guard listing?.add(handler, isJoining) == nil else { return false }
                 listing = Listing()
-                return false
+                return true
             }
+            if isFirst { core.unsubmittedListingCount += 1 }
+            return (isFirst, false)
         }
-        if !isInFlight { list(path, within: timeout, for: handler, and: []) }
+        if isFirst { list(path, within: timeout, for: handler, and: []) }
+        if isSeparate { submit(.children(path, watch: nil), deadline: .now + timeout) { handler($0.childList) } }
     }
 
     /// - Parameter others: Any additional handlers. They are passed separately because there are usually none.
@@ -67,23 +72,32 @@ extension Session {
     ) {
         submit(.children(path, watch: nil), deadline: .now + timeout) { [self] result in
             let listing = core.withLock { core in
-                core.listings.change(path) { known in
+                let listing = core.listings.change(path) { known in
                     let listing = known ?? Listing()
                     known = listing.next.isEmpty ? nil : Listing()
                     return listing
                 }
+                if !listing.next.isEmpty { core.unsubmittedListingCount += 1 }
+                return listing
             }
             // Send the next request before running the handlers, which may be slow.
             if let first = listing.next.first {
                 list(path, within: timeout, for: first, and: Array(listing.next.dropFirst()))
             }
-            let list = result.flatMap { reply -> Result<ChildList, RequestFailure> in
-                guard case .children(let names, _) = reply else { return .failure(.unexpectedReply) }
-                return .success(ChildList(names))
-            }
+            let list = result.childList
             first(list)
             for handler in others { handler(list) }
             for handler in listing.joined { handler(list) }
+        }
+        core.withLock { $0.unsubmittedListingCount -= 1 }
+    }
+}
+
+extension RequestResult {
+    fileprivate var childList: Result<ChildList, RequestFailure> {
+        flatMap { reply in
+            guard case .children(let names, _) = reply else { return .failure(.unexpectedReply) }
+            return .success(ChildList(names))
         }
     }
 }

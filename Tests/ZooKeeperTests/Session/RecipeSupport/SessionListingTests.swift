@@ -84,6 +84,22 @@ import Testing
         #expect(session.core.withLock { $0.listings.isEmpty })
     }
 
+    /// A waiter that times out relies on this to see the queue as it was before it deleted its own znode.
+    @Test func joinedListingPrecedesNextRequestEvenIfAnotherIsStillBeingSubmitted() throws {
+        let (transport, recorder) = (RecordingTransport(), ResultRecorder())
+        let session = try Session.connected(over: transport)
+        let leave: @Sendable () -> Void = { [path] in
+            session.list(path, within: .seconds(60), joining: true, handler: recorder.handler("joining"))
+            session.submit(.delete(path, version: nil), deadline: .now + .seconds(60)) { _ in }
+        }
+        transport.beforeNextRequest.withLock { $0 = leave }
+        list(session, recorder, "first")
+        try #require(transport.areListings == [true, false, true])
+        session.complete(transport.ids[0], .success(.children(["a"], Stat())))
+        #expect(recorder.all == ["joining: a"])
+        session.end(.closed)
+    }
+
     @Test func transportErrorFailsEveryCaller() throws {
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
