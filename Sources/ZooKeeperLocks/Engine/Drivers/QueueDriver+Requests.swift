@@ -59,13 +59,14 @@ extension QueueDriver {
         let createsPath = policy.pathIsTemporary && expectsEmptyQueue
         let write = QueueWrite(
             path: path, kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: createsPath))
+        let writes = entry.session.services.writes
         if expectsEmptyQueue {
-            return entry.session.services.writes.submit(write, in: entry.session, deadline: deadline) {
+            return writes.submit(write, in: entry.session, deadline: deadline) {
                 entry.driver.created($0, createsPath: createsPath, entry)
             }
         }
         // A listing follows immediately and must include the new znode, so this write cannot wait for a group.
-        entry.session.services.writes.flush(path, in: entry.session)
+        writes.flush(path, in: entry.session)
         // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
         if policy.pathIsTemporary || parentAttempts > 1 { createPathsAhead(entry) }
         entry.session.submit(write.request, deadline: deadline) {
@@ -87,7 +88,7 @@ extension QueueDriver {
             if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
         case .success, .failure: break
         }
-        entry.post(QueueMachine.QueueRequest.create(prefix: "").event(result.map(\.response), isFirst: isFirst))
+        entry.post(.created(result.flatMap(\.response.own), isFirst: isFirst))
     }
 
     private func delete(_ name: String, recording: Bool, _ entry: Entry) {

@@ -134,7 +134,7 @@ extension QueueMachine.QueueRequest {
 }
 
 extension QueueMachine.QueueResponse {
-    fileprivate var own: Result<QueueMachine.OwnNode, RequestFailure> {
+    var own: Result<QueueMachine.OwnNode, RequestFailure> {
         if case .created(let own) = self { .success(own) } else { .failure(.unexpectedReply) }
     }
 
