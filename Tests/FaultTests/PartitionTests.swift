@@ -1,3 +1,4 @@
+import Foundation
 import TestSupport
 import Testing
 import ZooKeeper
@@ -12,11 +13,28 @@ extension FaultTests {
             // Repeat the test, because which member initiates each connection varies from run to run.
             for _ in 1...3 {
                 try await PartitionableEnsemble.with { partitionable in
-                    // Expect one connection per pair of members. A majority starts serving before the last one is
-                    // established.
-                    try await within(.seconds(10)) { await partitionable.waitForElectionConnections(3) }
+                    // Not every pair of members needs a connection to elect a leader, so compare the proxies' count
+                    // with the kernel's. Poll, because a connection may be half open and the kernel reports no events.
+                    var (proxied, established) = (0, 0)
+                    for _ in 1...200 where proxied < 2 || proxied != established {
+                        try await Task.sleep(for: .milliseconds(50))
+                        let (ports, count) = partitionable.electionConnections
+                        (proxied, established) = (count, try Self.establishedConnections(to: ports))
+                    }
+                    #expect(proxied >= 2)
+                    #expect(established == proxied)
                 }
             }
+        }
+
+        private static func establishedConnections(to ports: Set<Int>) throws -> Int {
+            let tables = ["/proc/net/tcp", "/proc/net/tcp6"].filter(FileManager.default.fileExists)
+            return try tables.flatMap { try String(contentsOfFile: $0, encoding: .utf8).split(separator: "\n") }
+                .count { line in
+                    let fields = line.split(separator: " ")
+                    guard fields.count > 3, fields[3] == "01" else { return false }
+                    return Int(fields[2].suffix(4), radix: 16).map(ports.contains) ?? false
+                }
         }
 
         @Test(arguments: [-1, 0, 1, 10]) func `An invalid ensemble size is rejected`(size: Int) async {

@@ -105,8 +105,8 @@ public final class PartitionableEnsemble: Sendable {
         await links.change(from: member.memberNumber, to: peer.memberNumber) { proxy, _ in await proxy.cut() }
     }
 
-    /// Waits until exactly `count` election connections are open through the proxies.
-    func waitForElectionConnections(_ count: Int) async { await links.waitForElectionConnections(count) }
+    /// The members' own election ports, and the number of connections that the proxies have open to them.
+    var electionConnections: (ports: Set<Int>, proxiedCount: Int) { links.electionConnections }
 
     /// Clears all faults, so that all members can reach each other without delay.
     public func heal() async {

@@ -55,19 +55,10 @@ final class PeerLinks: Sendable {
         for proxy in links[Link(from: receiver, to: sender)]?.both ?? [] { await change(proxy, .toClient) }
     }
 
-    /// Waits until exactly `count` election connections are open through the proxies.
-    func waitForElectionConnections(_ count: Int) async {
+    /// The members' own election ports, and the number of connections that the proxies have open to them.
+    var electionConnections: (ports: Set<Int>, proxiedCount: Int) {
         let proxies = links.values.map(\.election)
-        await withTaskGroup { group in
-            for proxy in proxies {
-                let events = proxy.events
-                group.addTask { _ = await events.first { _ in isReached() } }
-            }
-            if !isReached() { await group.next() }
-            group.cancelAll()
-        }
-
-        @Sendable func isReached() -> Bool { proxies.reduce(0) { $0 + $1.counters.openConnections } == count }
+        return (Set(proxies.compactMap { $0.target?.port }), proxies.reduce(0) { $0 + $1.counters.openConnections })
     }
 
     func clearFaults() async {

@@ -144,6 +144,8 @@ public final class FaultProxy: Sendable {
     /// finishes when the proxy closes.
     public var events: some AsyncSequence<Event, Never> & Sendable { report.events() }
 
+    var target: Target? { destination.current }
+
     /// Sets the target address for all future connections.
     func setTarget(_ target: Target) {
         destination.current = target
