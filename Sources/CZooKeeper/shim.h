@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "imports.h"
+#include "security.h"
 
 // The C client's symbols that this package uses. The library is not linked, so add a symbol here before using it.
 #define CZK_FUNCTIONS(X)                                                                                                   \
@@ -62,11 +63,14 @@ static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_
 }
 
 // The system headers declare these only if _GNU_SOURCE is defined.
+int dup3(int descriptor, int replaced, int flags);
 int pipe2(int descriptors[2], int flags);
 int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *due);
 
 // Wrappers for fcntl and prctl, which are variadic.
 static inline int czk_close_on_exec(int descriptor) { return fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
+
+static inline int czk_duplicate(int descriptor) { return fcntl(descriptor, F_DUPFD_CLOEXEC, 3); }
 
 static inline void czk_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 

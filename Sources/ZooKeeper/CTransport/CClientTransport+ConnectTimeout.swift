@@ -49,11 +49,16 @@ extension CClientTransport {
             handle.connectTimeoutPolicy = ConnectTimeoutPolicy()
             return nil
         }
+        // A secure handshake takes several round trips, and each gets the full time.
+        if let gateway {
+            handle.connectTimeoutPolicy.attemptStart = max(
+                handle.connectTimeoutPolicy.attemptStart, gateway.lastProgress)
+        }
         switch handle.connectTimeoutPolicy.evaluate(at: .now, addresses: handle.hosts.addresses.count) {
         case .wait(let remaining): return remaining
         case .deferToCClient: return nil
         case .abandon:
-            inbox.failures.expectTimeout()
+            inbox.failures.expect(ETIMEDOUT)
             // The C client treats this as a lost connection.
             shutdown(handle.socket, Int32(SHUT_RDWR))
             return nil

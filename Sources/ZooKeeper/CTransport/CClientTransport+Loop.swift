@@ -131,6 +131,7 @@ extension CClientTransport {
         // When the C client abandons a connection, it still returns the socket that it has just closed.
         handle.socket = succeeded ? socket : -1
         if handle.socket >= 0, c.zoo_state(pointer) != c.ZOO_CONNECTED_STATE {
+            if let gateway, !StreamSocket.isIntercepted(socket) { intercept(socket, with: gateway, pointer) }
             // This may be a new socket, even if it reuses the previous descriptor number.
             let next = EventLoop.Source(transport: loop.number, connection: max(1, handle.connection &+ 1))
             switch EventLoop.shared.register(socket, as: next) {
@@ -160,6 +161,16 @@ extension CClientTransport {
             after: succeeded ? pause : max(pause, wasConnected ? .milliseconds(1) : Self.reconnectDelay), &handle)
     }
 
+    /// Passes a new socket to the gateway. If that fails, shuts the socket down so that nothing is sent in clear text.
+    private func intercept(_ socket: Int32, with gateway: Gateway, _ pointer: OpaquePointer) {
+        // In any later state, the C client would already have sent its handshake. That requires a non-blocking `connect`
+        // to complete immediately, which Linux never does.
+        let isUnused = c.zoo_state(pointer) == c.ZOO_CONNECTING_STATE
+        let timeout = Duration.milliseconds(Int64(c.zoo_recv_timeout(pointer)))
+        inbox.content.pointee.gatewayServer = isUnused ? gateway.intercept(socket, for: self, timeout: timeout) : nil
+        if inbox.content.pointee.gatewayServer == nil { shutdown(socket, Int32(SHUT_RDWR)) }
+    }
+
     /// Makes the kernel close the connection if the server's machine does not acknowledge data within 1/8 of the
     /// session timeout. The C client waits longer for a response, so locks would be lost even though another server is
     /// available.
@@ -170,6 +181,8 @@ extension CClientTransport {
             inbox.threadedSocket.withLock {
                 if let socket = $0 { SocketOptions.setUserTimeout(milliseconds: limit, on: socket) }
             }
+        } else if let socket = gateway?.outerSocket {
+            withExtendedLifetime(socket) { SocketOptions.setUserTimeout(milliseconds: limit, on: socket.descriptor) }
         } else if handle.socket >= 0 {
             SocketOptions.setUserTimeout(milliseconds: limit, on: handle.socket)
         }

@@ -63,12 +63,14 @@ extension CClientTransport {
 }
 
 extension SessionKeeper {
-    /// Creates a transport over the C client that uses this client's chroot and log.
+    /// Creates a transport over the C client that uses this client's chroot, security settings and log.
     func makeCClientTransport(_ hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError)
         -> CClientTransport
     {
-        try CClientTransport(
-            CClientTransport.Endpoint(hosts: hosts, chroot: Chroot(servers.chroot), identity: identity), log: logOutlet)
+        let security = try Gateway.Security(
+            tls: configuration.tls, sasl: configuration.sasl, hostName: lookups.hostName)
+        return try CClientTransport(
+            .init(hosts: hosts, chroot: Chroot(servers.chroot), identity: identity, security: security), log: logOutlet)
     }
 }
 

@@ -51,7 +51,10 @@ final class CClientTransport: NetworkTransport {
     let client: CClient
     var c: czk_client { client.c }
     var log: LogSink { inbox.log }
-    var connectionFailures: [ConnectionFailure] { inbox.failures.all }
+    /// Set if the connections use TLS or SASL.
+    let gateway: Gateway?
+    var connectionFailures: [ConnectionFailure] { .init(merging: gateway?.failures ?? [:], into: inbox.failures.all) }
+    var rejection: ZooKeeperError? { gateway?.rejection }
 
     /// The servers to connect to and, optionally, the session to resume.
     struct Endpoint: Sendable {
@@ -60,12 +63,14 @@ final class CClientTransport: NetworkTransport {
         var chroot = Chroot()
         /// An existing session to take over, or `nil` to start a new one.
         var identity: SessionIdentity?
+        var security: Gateway.Security?
     }
 
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
     init(_ endpoint: Endpoint, log: LogSink) throws(ZooKeeperError) {
         self.endpoint = endpoint
         client = try CClient.opened()
+        gateway = endpoint.security.map(Gateway.init)
         inbox = Inbox(client: client, chroot: endpoint.chroot, log: log)
         inbox.failures.track(endpoint.hosts)
         LogRouter.shared.add(log)

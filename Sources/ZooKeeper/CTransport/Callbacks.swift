@@ -6,16 +6,17 @@ import Locking
 enum Callbacks {
     static let session: watcher_fn = { handle, type, state, _, _ in
         guard let inbox = Inbox.current, type == inbox.client.c.ZOO_SESSION_EVENT else { return }
-        inbox.receive(.linkChanged(change(handle, state, inbox.client.c)))
+        inbox.receive(.linkChanged(change(handle, state, inbox)))
     }
 
-    private static func change(_ handle: OpaquePointer?, _ state: Int32, _ c: czk_client) -> Session.ConnectionChange {
-        switch state {
+    private static func change(_ handle: OpaquePointer?, _ state: Int32, _ inbox: Inbox) -> Session.ConnectionChange {
+        let c = inbox.client.c
+        return switch state {
         case c.ZOO_CONNECTED_STATE:
             .connected(
                 sessionID: c.zoo_client_id(handle)?.pointee.client_id ?? 0,
                 timeout: .milliseconds(Int64(c.zoo_recv_timeout(handle))),
-                server: peer(of: handle, c))
+                server: (inbox.client.isThreaded ? nil : inbox.content.pointee.gatewayServer) ?? peer(of: handle, c))
         case c.ZOO_EXPIRED_SESSION_STATE: .expired
         case c.ZOO_AUTH_FAILED_STATE: .authenticationFailed
         case c.ZOO_READONLY_STATE: .readOnly
@@ -32,12 +33,8 @@ enum Callbacks {
         var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
         return withUnsafeMutablePointer(to: &address) { pointer in
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer -> String? in
-                guard c.zookeeper_get_connected_host(handle, pointer, &length) != nil,
-                    let host = HostResolver.numeric(pointer, length)
-                else { return nil }
-                // The port has the same offset in IPv4 and IPv6 addresses.
-                let port = UnsafeRawPointer(pointer).loadUnaligned(fromByteOffset: 2, as: UInt16.self).bigEndian
-                return ConnectString.Server(host: host, port: port).description
+                guard c.zookeeper_get_connected_host(handle, pointer, &length) != nil else { return nil }
+                return HostResolver.server(at: pointer, length: length)?.description
             }
         }
     }

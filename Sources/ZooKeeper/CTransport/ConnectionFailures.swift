@@ -8,9 +8,8 @@ final class ConnectionFailures: Sendable {
     private struct State {
         var addresses: [String] = []
         var numbers: [String: Int32] = [:]
-        /// Whether the next failure comes from an attempt that the transport aborted because the server did not
-        /// respond.
-        var isTimingOut = false
+        /// The cause of the next failure, if that comes from an attempt that the transport has aborted.
+        var expected: Int32?
     }
 
     private let state = Locked(State())
@@ -33,11 +32,11 @@ final class ConnectionFailures: Sendable {
     }
 
     func connected() {
-        state.withLock { ($0.numbers, $0.isTimingOut) = ([:], false) }
+        state.withLock { ($0.numbers, $0.expected) = ([:], nil) }
     }
 
-    /// Records the next failure as a timeout, regardless of the error that the C client reports.
-    func expectTimeout() { state.withLock { $0.isTimingOut = true } }
+    /// Records the next failure with this `errno`, regardless of the error that the C client reports.
+    func expect(_ number: Int32) { state.withLock { $0.expected = number } }
 
     /// Records a failure if the log line has the form `Socket 10.0.0.1:2181 zk retcode=-4, errno=111(…): …`.
     func read(_ line: String) {
@@ -50,10 +49,10 @@ final class ConnectionFailures: Sendable {
 
     func record(_ number: Int32, at server: String) {
         state.withLock { state in
-            defer { state.isTimingOut = false }
+            defer { state.expected = nil }
             // All handles format the address in the same buffer, so it may be garbled or belong to another handle.
             guard state.addresses.contains(HostResolver.address(of: server)) else { return }
-            state.numbers[server] = state.isTimingOut ? ETIMEDOUT : number
+            state.numbers[server] = state.expected ?? number
         }
     }
 }

@@ -38,6 +38,7 @@ final class EventLoop: Sendable {
         var poller: Poller?
         var isRunning = false
         var transports: [UInt32: CClientTransport] = [:]
+        var relays: [UInt32: Relay] = [:]
         var last: UInt32 = 0
     }
 
@@ -46,14 +47,19 @@ final class EventLoop: Sendable {
     /// Adds a transport to the loop, and starts the loop's thread if necessary.
     ///
     /// - Returns: The transport's number, or `nil` if the process cannot create a file descriptor or a thread.
-    func add(_ transport: CClientTransport) -> UInt32? {
+    func add(_ transport: CClientTransport) -> UInt32? { add { $0.transports[$1] = transport } }
+
+    /// Adds a relay, whose events use its number in place of a transport's.
+    func add(_ relay: Relay) -> UInt32? { add { $0.relays[$1] = relay } }
+
+    private func add(_ store: @Sendable (inout State, UInt32) -> Void) -> UInt32? {
         state.withLock { state in
             if state.poller == nil { state.poller = Poller() }
             guard let poller = state.poller else { return nil }
             if !state.isRunning { state.isRunning = DetachedThread.startNow("zk-io") { [self] in run(poller) } }
             guard state.isRunning else { return nil }
-            repeat { state.last &+= 1 } while state.transports[state.last] != nil
-            state.transports[state.last] = transport
+            repeat { state.last &+= 1 } while state.transports[state.last] != nil || state.relays[state.last] != nil
+            store(&state, state.last)
             return state.last
         }
     }
@@ -61,7 +67,9 @@ final class EventLoop: Sendable {
     func transport(_ number: UInt32) -> CClientTransport? { state.withLock { $0.transports[number] } }
 
     func remove(_ number: UInt32) {
-        let removed = state.withLock { $0.transports.removeValue(forKey: number) }
+        let removed = state.withLock {
+            ($0.transports.removeValue(forKey: number), $0.relays.removeValue(forKey: number))
+        }
         _ = removed
     }
 
@@ -104,6 +112,7 @@ final class EventLoop: Sendable {
     }
 
     private func dispatch(to source: Source, _ readiness: Readiness) -> Bool {
-        transport(source.transport)?.processIO(readiness, source) ?? true
+        if let transport = transport(source.transport) { return transport.processIO(readiness, source) }
+        return state.withLock { $0.relays[source.transport] }?.processIO() ?? true
     }
 }

@@ -27,6 +27,8 @@ final class Inbox: @unchecked Sendable {
         var isConnected = false
         /// The server of the latest connection.
         var server: String?
+        /// The server of the latest attempt through a ``Gateway``, where the C client sees only a local socket.
+        var gatewayServer: String?
         /// The number of requests that the C client has not completed yet.
         var pendingCount = 0
         /// The number of connections so far.

@@ -17,6 +17,11 @@ extension SessionKeeper {
             return wasEstablished
         }
         guard let wasEstablished else { return }
+        if let rejection = session.rejection(with: code) {
+            // The session cannot be closed on the servers. Another handle would only renew it and be rejected too.
+            broadcast.publish(code == .authenticationFailed ? .authenticationFailed : .connecting)
+            return handleRejection(rejection, isNew: !wasEstablished)
+        }
         switch code {
         case .sessionExpired:
             logger.report(

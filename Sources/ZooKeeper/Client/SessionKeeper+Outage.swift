@@ -9,6 +9,10 @@ extension SessionKeeper {
         var logged: Set<ConnectionFailure> = []
         /// The host names that were already logged as slow to resolve.
         var loggedHosts: Set<String> = []
+        /// The servers that were already checked for requiring TLS.
+        var probedServers: Set<String> = []
+        /// Set if one of them does.
+        var tlsError: ZooKeeperError?
     }
 
     /// Records that the client has no connection. Short outages are routine, so warnings start only after a quarter of
@@ -62,8 +66,36 @@ extension SessionKeeper {
                     .warning, "cannot connect to a server; retrying",
                     metadata: ["zookeeper.server": "\(failure.server)", "zookeeper.error": "\(failure.reason)"])
             }
+            checkWhetherServersRequireTLS(failures)
             reportOutage(since: start, after: .seconds(1))
         }
+    }
+
+    /// Fails the first connection if every server has failed and one of them turns out to accept only TLS.
+    ///
+    /// Such a server closes a plain connection just like a server without a quorum, which is worth waiting for.
+    private func checkWhetherServersRequireTLS(_ failures: [ConnectionFailure]) {
+        #if !PORTABLE
+        guard configuration.tls == nil, let session = currentSession, session.epoch == 0,
+            !core.withLock(\.hasFoundChroot)
+        else { return }
+        let closed = failures.filter(\.isClosedByServer).map(\.server)
+        guard !closed.isEmpty else { return }
+        DetachedThread.start("zk-scout") { [self] in
+            guard failures.count >= session.transport.network?.hosts.count ?? 0 else { return }
+            let unprobed = core.withLock { core in
+                closed.filter { core.outage?.probedServers.insert($0).inserted == true }
+            }
+            guard let server = unprobed.first(where: { ServerQuery.requiresTLS(HostResolver.address(of: $0)) }),
+                session.epoch == 0
+            else { return }
+            let detail = "\(server): this port requires TLS: configure TLS, or connect to the server's clientPort"
+            let error = ZooKeeperError(.tlsFailed, operation: "connect", detail: detail)
+            logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
+            core.withLock { $0.outage?.tlsError = error }
+            failFirstConnection(error)
+        }
+        #endif
     }
 
     private var connectionFailures: [ConnectionFailure] {
@@ -77,7 +109,7 @@ extension SessionKeeper {
 
     /// Returns the description of a timeout, followed by any known causes.
     func explaining(_ timeout: String) -> String {
-        let errors = core.withLock { [$0.openError, $0.rejection] }.compactMap { $0 }
+        let errors = core.withLock { [$0.openError, $0.rejection, $0.outage?.tlsError] }.compactMap { $0 }
         var causes = errors.map { "\($0.code): \($0.detail)" }
         causes += connectionFailures.map(\.description)
         if core.withLock({ $0.outage != nil && $0.openError?.code != .hostNotFound }) {
@@ -91,4 +123,9 @@ extension SessionKeeper {
 extension ZooKeeperClient {
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.
     package func explaining(_ timeout: String) -> String { keeper.explaining(timeout) }
+
+    /// Returns why the servers rejected the most recent session, if they did so with this code.
+    package func rejectionDetail(for code: ZooKeeperError.Code) -> String? {
+        keeper.core.withLock(\.rejection).flatMap { $0.code == code ? $0.detail : nil }
+    }
 }

@@ -48,8 +48,11 @@ extension ZooKeeperClient {
         /// The credentials that the client presents at the start of every session, before any other request.
         public var credentials: [Credential] = []
 
-        /// TLS settings. TLS is not supported; see ``TLS``.
+        /// The settings for encrypting the connections, or `nil` to connect without TLS.
         public var tls: TLS?
+
+        /// The settings for authenticating each connection with SASL, or `nil` to connect without SASL.
+        public var sasl: SASL?
 
         /// The logger for messages from this library and from ZooKeeper's C client.
         public var logger = Logger(label: "ZooKeeper")
@@ -113,7 +116,7 @@ extension ZooKeeperClient {
                         "the stop margin must be between zero and 1/4 of the session timeout, but is \(stopMargin)")
                 }
             }
-            if let error = tls?.validationError { throw error }
+            if let error = tls?.validationError ?? sasl?.validationError { throw error }
             for credential in credentials {
                 if let error = credential.validationError { throw error }
             }

@@ -23,7 +23,7 @@ public struct ACL: Hashable, Sendable {
 
     /// The operations that the entry allows.
     public var permissions: Permissions
-    /// The authentication scheme: `world`, `auth`, `digest`, `ip`, `x509`, or a custom scheme installed on the servers.
+    /// The authentication scheme: `world`, `auth`, `digest`, `ip`, `x509`, `sasl`, or a custom scheme installed on the servers.
     public var scheme: String
     /// The user or host that the entry applies to, in the format that the scheme defines.
     ///
@@ -62,6 +62,22 @@ public struct ACL: Hashable, Sendable {
     /// (`zookeeper.DigestAuthenticationProvider.digestAlg`).
     public static func digest(_ permissions: Permissions = .all, user: String, password: String) -> ACL {
         ACL(permissions, scheme: "digest", id: Digest.id(Credential.digest(user: user, password: password).data))
+    }
+
+    /// Grants `permissions` to clients that present a TLS certificate with this subject.
+    ///
+    /// Write the subject in the format of RFC 2253, such as `CN=alice,O=Shop`, which is what
+    /// `openssl x509 -noout -subject -nameopt RFC2253` prints. The servers compare it as text.
+    public static func x509(_ permissions: Permissions = .all, subject: String) -> ACL {
+        ACL(permissions, scheme: "x509", id: subject)
+    }
+
+    /// Grants `permissions` to clients that authenticate with ``SASL`` as this user.
+    ///
+    /// For Kerberos, the user is the client's principal as the servers shorten it, according to their settings
+    /// `kerberos.removeHostFromPrincipal` and `kerberos.removeRealmFromPrincipal`.
+    public static func sasl(_ permissions: Permissions = .all, user: String) -> ACL {
+        ACL(permissions, scheme: "sasl", id: user)
     }
 
     /// The reason why the entry can never match a client, or `nil` if the servers may accept it. The message omits the

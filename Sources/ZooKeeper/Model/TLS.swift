@@ -1,21 +1,36 @@
-/// The certificate and key files for a TLS connection. TLS is not supported.
+/// The settings for encrypting a client's connections with TLS.
 ///
-/// ``ZooKeeperClient/connect(_:)`` throws ``ZooKeeperError/Code/unimplemented`` if the configuration enables TLS. Use a
-/// local TLS proxy, such as stunnel, instead.
+/// ```swift
+/// var configuration = ZooKeeperClient.Configuration(servers: "zk1:2281,zk2:2281,zk3:2281")
+/// configuration.tls = TLS(authorityFile: "/etc/shop/ca.pem")
+/// ```
 ///
-/// Debian builds the C library without TLS. Builds that include TLS make blocking calls that wait for the server, which
-/// would stall every session in the process and the leases that depend on them.
+/// The client uses TLS 1.2 or later through the system's OpenSSL 3. It reads the files again for each connection, so
+/// you can replace them without a restart. See <doc:SecureConnections>.
 public struct TLS: Hashable, Sendable {
-    /// The PEM file that contains the CA certificates used to verify the servers.
+    /// The PEM file with the certificate authorities that may sign the servers' certificates, or an empty string to use
+    /// the system's trust store.
     public var authorityFile: String
-    /// The PEM file that contains this client's certificate.
+    /// The PEM file with this client's certificate, followed by any intermediate certificates, or an empty string to
+    /// present no certificate.
     public var certificateFile: String
-    /// The PEM file that contains this client's private key.
+    /// The PEM file with this client's private key, or an empty string if ``certificateFile`` also contains the key.
     public var keyFile: String
     /// The password for the private key, or an empty string if it has none.
     public var keyPassword: String
+    /// Whether a server's certificate must be valid for the host name or address in the connect string. The default is
+    /// `true`.
+    ///
+    /// If this is `false`, anyone with a certificate from a trusted authority can impersonate a server. It therefore
+    /// requires an ``authorityFile``.
+    public var verifiesHostName = true
 
-    /// Creates TLS settings from the given file paths.
+    /// Creates settings for a client that presents no certificate.
+    public init(authorityFile: String = "") {
+        self.init(authorityFile: authorityFile, certificateFile: "", keyFile: "")
+    }
+
+    /// Creates settings for a client that presents a certificate.
     public init(authorityFile: String, certificateFile: String, keyFile: String, keyPassword: String = "") {
         self.authorityFile = authorityFile
         self.certificateFile = certificateFile
@@ -23,21 +38,33 @@ public struct TLS: Hashable, Sendable {
         self.keyPassword = keyPassword
     }
 
-    var validationError: ZooKeeperError {
-        guard !authorityFile.isEmpty, !certificateFile.isEmpty, !keyFile.isEmpty else {
-            return ZooKeeperError(
-                .invalidArgument, operation: "connect",
-                detail: "TLS requires authorityFile, certificateFile and keyFile")
-        }
-        return ZooKeeperError(
-            .unimplemented, operation: "connect",
-            detail: "TLS is not supported because the C library would block all sessions: use a TLS proxy on this host")
+    /// Creates settings for a client that presents a certificate, and verifies servers with the system's trust store.
+    public init(certificateFile: String, keyFile: String, keyPassword: String = "") {
+        self.init(authorityFile: "", certificateFile: certificateFile, keyFile: keyFile, keyPassword: keyPassword)
+    }
+
+    var validationError: ZooKeeperError? {
+        let problem: String? =
+            if [authorityFile, certificateFile, keyFile, keyPassword].contains(where: { $0.utf8.contains(0) }) {
+                "the TLS file names and the key password must not contain a NUL character"
+            } else if certificateFile.isEmpty, !keyFile.isEmpty || !keyPassword.isEmpty {
+                "a TLS key is configured without a certificate: set the certificate file too"
+            } else if !verifiesHostName, authorityFile.isEmpty {
+                "without host name verification, the system's trust store would accept any public certificate: "
+                    + "set the authority file"
+            } else {
+                nil
+            }
+        return problem.map { ZooKeeperError(.invalidArgument, operation: "connect", detail: $0) }
     }
 }
 
 extension TLS: CustomStringConvertible, CustomReflectable {
     /// The file paths, without the password.
-    public var description: String { "TLS with \(authorityFile), \(certificateFile) and \(keyFile)" }
+    public var description: String {
+        let files = [authorityFile.isEmpty ? "the system's trust store" : authorityFile, certificateFile, keyFile]
+        return "TLS with \(files.filter { !$0.isEmpty }.joined(separator: ", "))"
+    }
 
     /// A mirror with no children, so that `dump` does not reveal the password.
     public var customMirror: Mirror { Mirror(self, children: []) }

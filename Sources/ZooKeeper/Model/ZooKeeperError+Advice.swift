@@ -13,8 +13,8 @@ extension ZooKeeperError.Code {
             "the servers rejected an ACL entry; check its scheme and ID. The scheme 'auth' needs an authenticated client"
         case .authenticationFailed where requiresAuthentication:
             "the servers require authentication, and this client has presented no credential that they accept. Configure "
-                + "a credential for a scheme in their enforce.auth.schemes. This client does not support SASL, so it "
-                + "cannot use servers that set sessionRequireClientSASLAuth"
+                + "SASL if they set sessionRequireClientSASLAuth, or else a credential for a scheme in their "
+                + "enforce.auth.schemes"
         case .authenticationFailed:
             "the servers rejected a credential; check the credential, and that they have a provider for its scheme"
         case .quotaExceeded:
@@ -36,6 +36,7 @@ extension ZooKeeperError.Code {
             "the session has expired and its ephemeral znodes were deleted; retry in the client's next session"
         case .sessionMoved: "the session has moved to another server, and this one ignored the request; retry it"
         case .notZooKeeper: "the peer does not speak ZooKeeper's protocol; check the ports in the list of servers"
+        case .tlsFailed: "the TLS connection failed; check the port and the certificates"
         case .invalidTimeout:
             "the servers raised the session timeout to more than an hour; \(Self.sessionTimeoutRemedy)"
         case .closed: "the client is closed; create a new one"

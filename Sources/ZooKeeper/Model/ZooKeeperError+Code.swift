@@ -5,7 +5,7 @@ extension ZooKeeperError {
             case noNode, nodeExists, notEmpty, badVersion, noChildrenForEphemerals
             case notAuthorized, authenticationFailed, invalidACL, quotaExceeded
             case connectionLost, requestTimedOut, sessionExpired, sessionMoved, throttled, notReadOnly
-            case connectTimedOut, notZooKeeper, hostNotFound, chrootMissing
+            case connectTimedOut, notZooKeeper, hostNotFound, chrootMissing, tlsFailed
             case closed, cancelled, tooManyWatches, tooManySessions, libraryMissing
             case invalidArgument, invalidConnectString, invalidPath, invalidTimeout, dataTooLarge
             case unimplemented, internalInconsistency, sequenceExhausted
@@ -33,8 +33,8 @@ extension ZooKeeperError {
         public static let noChildrenForEphemerals = Code(kind: .noChildrenForEphemerals)
         /// The ACL of the znode, or of its parent, does not allow this client to perform the operation.
         public static let notAuthorized = Code(kind: .notAuthorized)
-        /// The servers rejected a credential or its scheme, or they require a credential that the client has not
-        /// presented.
+        /// The servers rejected a credential or its scheme, they require a credential that the client has not
+        /// presented, or SASL failed.
         public static let authenticationFailed = Code(kind: .authenticationFailed)
         /// Equal to ``authenticationFailed``; see ``requiresAuthentication``.
         static let authenticationRequired = Code(kind: .authenticationFailed, requiresAuthentication: true)
@@ -70,6 +70,9 @@ extension ZooKeeperError {
         public static let notZooKeeper = Code(kind: .notZooKeeper)
         /// None of the servers' host names could be resolved.
         public static let hostNotFound = Code(kind: .hostNotFound)
+        /// No server could be reached over TLS because of a certificate, a key or a port that does not use TLS; or the
+        /// servers require TLS and the client is not configured for it.
+        public static let tlsFailed = Code(kind: .tlsFailed)
         /// The chroot znode specified in the connect string does not exist.
         public static let chrootMissing = Code(kind: .chrootMissing)
         /// The client was closed.
@@ -94,7 +97,7 @@ extension ZooKeeperError {
         public static let tooManyWatches = Code(kind: .tooManyWatches)
         /// The process has run out of file descriptors or threads and cannot open another session.
         public static let tooManySessions = Code(kind: .tooManySessions)
-        /// ZooKeeper's C client, which this package needs at run time, is not installed on this machine.
+        /// ZooKeeper's C client, or a library that TLS or SASL needs, is not installed on this machine.
         ///
         /// The portable build, which macOS uses, has no C client and reports this code for every real connection.
         public static let libraryMissing = Code(kind: .libraryMissing)

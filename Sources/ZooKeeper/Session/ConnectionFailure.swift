@@ -5,23 +5,48 @@ import Darwin
 #endif
 
 /// The reason why an attempt to connect to one server failed.
-struct ConnectionFailure: Hashable, CustomStringConvertible {
-    var server: String
-    /// The value of `errno`.
-    var number: Int32
+struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
+    /// The server's address. It is empty until the failure is recorded.
+    var server = ""
+    /// The value of `errno`, or 0.
+    var number: Int32 = 0
+    /// Set if retrying cannot succeed until a setting, a file or a server's configuration changes.
+    var code: ZooKeeperError.Code?
+    /// A more specific reason than `number` gives.
+    var explanation: String?
+
+    static func tls(_ explanation: String) -> Self { Self(code: .tlsFailed, explanation: explanation) }
+    static func sasl(_ explanation: String) -> Self { Self(code: .authenticationFailed, explanation: explanation) }
+
+    /// The server closed the connection. The C client uses the same number when it reads the end of the stream.
+    static let closed = Self(number: EHOSTDOWN)
+    static let timedOut = Self(number: ETIMEDOUT)
 
     var reason: String {
+        if let explanation { return explanation }
+        if isClosedByServer { return "the server closed the connection" }
         switch number {
-        // The C client sets `EHOSTDOWN` when it reads the end of the stream.
-        case EHOSTDOWN, ECONNRESET, EPIPE: "the server closed the connection"
-        case ETIMEDOUT: "no response"
-        case EMFILE, ENFILE: ZooKeeperError.descriptorShortage(number).detail
-        default: String(cString: strerror(number))
+        case ETIMEDOUT: return "no response"
+        case EMFILE, ENFILE: return ZooKeeperError.descriptorShortage(number).detail
+        default: return String(cString: strerror(number))
         }
     }
+
+    var isClosedByServer: Bool { number == EHOSTDOWN || number == ECONNRESET || number == EPIPE }
 
     /// Whether the attempt failed because this process ran out of file descriptors, and not because of the server.
     var isDescriptorShortage: Bool { number == EMFILE || number == ENFILE }
 
     var description: String { "\(server): \(reason)" }
+}
+
+extension [ConnectionFailure] {
+    /// Lists the failures, naming each reason once with all the servers that it applies to.
+    var summary: String {
+        var reasons: [String] = []
+        for failure in self where !reasons.contains(failure.reason) { reasons.append(failure.reason) }
+        return reasons.map { reason in
+            "\(filter { $0.reason == reason }.map(\.server).joined(separator: ", ")): \(reason)"
+        }.joined(separator: "; ")
+    }
 }

@@ -9,6 +9,9 @@ protocol NetworkTransport: Transport {
     /// The most recent failure for each server since the transport was last connected.
     var connectionFailures: [ConnectionFailure] { get }
 
+    /// The failure of TLS or SASL with which the transport has ended its session.
+    var rejection: ZooKeeperError? { get }
+
     /// The rate-limited log of the client that owns this transport.
     var log: LogSink { get }
 

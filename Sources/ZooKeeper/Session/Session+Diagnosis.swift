@@ -47,6 +47,11 @@ extension Session {
         if let error = transport.submit(request, id) { complete(id, .failure(error)) }
     }
 
+    /// Returns the failure of TLS or SASL that ended the session with this code, if there was one.
+    func rejection(with code: ZooKeeperError.Code) -> ZooKeeperError? {
+        transport.network?.rejection.flatMap { $0.code == code ? $0 : nil }
+    }
+
     /// The error detail for a request that has timed out, or an empty string if no cause is known.
     var timeoutDetail: String {
         let causes = transport.network?.connectionFailures.map(\.description) ?? []

@@ -234,10 +234,9 @@ package final class Session: Sendable {
         guard let ended else { return false }
         core.withLock(\.shutdown)?.finished.resolve(())
         notify(.ended(code))
-        for entry in ended.requests {
-            entry.completion(.failure(entry.details.failure(TransportError(code: code, mayBeExecuted: true))))
-        }
-        for handler in ended.watches { handler.notify(.failure(RequestFailure(code))) }
+        let error = TransportError(code: code, mayBeExecuted: true, detail: rejection(with: code)?.detail ?? "")
+        for entry in ended.requests { entry.completion(.failure(entry.details.failure(error))) }
+        for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }
         DetachedThread.startOrBorrow("zk-close") { [self] in
             if ended.awaitsReconnect { lateConnectionEvent.wait(atMost: .seconds(1)) }
             transport.close()

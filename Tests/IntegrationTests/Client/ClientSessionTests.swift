@@ -58,13 +58,14 @@ import ZooKeeperTestKit
         #expect(error?.detail.contains("nosuch.invalid") == true)
     }
 
-    @Test func tlsConfigurationIsRejected() async throws {
+    @Test func unreadableTLSFileFailsConnectEvenIfNoServerIsRunning() async throws {
         var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
-        configuration.tls = TLS(authorityFile: "ca.pem", certificateFile: "client.pem", keyFile: "client.key")
+        configuration.tls = TLS(authorityFile: "/nonexistent/ca.pem")
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
-        #expect(error?.code == .unimplemented)
-        #expect(error?.detail.contains("use a TLS proxy") == true)
-        configuration.tls = TLS(authorityFile: "", certificateFile: "client.pem", keyFile: "client.key")
+        let isThreaded = try CClient.opened().isThreaded
+        #expect(error?.code == (isThreaded ? .libraryMissing : .tlsFailed))
+        #expect(error?.detail.contains(isThreaded ? "apt install libzookeeper-st2" : "/nonexistent/ca.pem") == true)
+        configuration.tls = TLS(authorityFile: "", certificateFile: "", keyFile: "client.key")
         await expect(.invalidArgument) { try await ZooKeeperClient.connect(configuration) }
     }
 

@@ -26,7 +26,7 @@ import ZooKeeper
     @Test func unresponsivePeerFailsWithConnectTimeout() async {
         await #expect(processExitsWith: .success) {
             let errors = try await WrongPeer.errors(from: [
-                .silent, .closesImmediately, .redis, .tls, .handshake("handshake, then silence"),
+                .silent, .closesImmediately, .redis, .handshake("handshake, then silence"),
                 .handshake("handshake, then close", closes: true),
             ])
             for (peer, error) in errors {
@@ -34,6 +34,15 @@ import ZooKeeper
                 let text = error?.description ?? ""
                 #expect(text.contains("TLS") && text.contains("127.0.0.1:"), "\(peer): \(text)")
                 #expect(error?.isRetriable == true)
+            }
+        }
+    }
+
+    @Test func tlsPeerFailsWithAdviceToConfigureTLS() async {
+        await #expect(processExitsWith: .success) {
+            for (_, error) in try await WrongPeer.errors(from: [.tls]) {
+                #expect(error?.code == .tlsFailed)
+                #expect(error?.detail.contains("this port requires TLS") == true)
             }
         }
     }

@@ -19,6 +19,8 @@ final class HostLookups: Sendable {
     }
 
     private let entries = Locked<[Server: Entry]>([:])
+    /// The name that each address was last resolved from. Sessions may keep using an address after its name has moved.
+    private let lastNames = Locked<[String: String]>([:])
     private let resolve: @Sendable (Server) -> HostResolver.LookupResult
     private let logger: Logger
 
@@ -40,6 +42,9 @@ final class HostLookups: Sendable {
 
     private func run(_ server: Server) {
         let result = resolve(server)
+        lastNames.withLock { names in
+            for address in result.addresses { names[address] = server.host }
+        }
         let previous = entries.withLock { entries in
             let previous = entries[server] ?? Entry()
             let addresses = result.isTransient ? previous.addresses : result.addresses
@@ -52,6 +57,14 @@ final class HostLookups: Sendable {
                 metadata: ["zookeeper.host": "\(server.host)", "zookeeper.error": "\(failure)"])
         }
         for handler in previous.running?.handlers ?? [] { handler(result) }
+    }
+
+    /// Returns the name in the connect string that led to a numeric address, or the address's own host if there is none.
+    ///
+    /// If several names share the address, the choice is random, because a proxy may route each name to another server.
+    @Sendable func hostName(of address: String) -> String {
+        let current = entries.withLock { $0.filter { $0.value.addresses.contains(address) }.keys.randomElement()?.host }
+        return current ?? lastNames.withLock { $0[address] } ?? HostResolver.split(address).host
     }
 
     /// Returns the addresses that these names had when they were last resolved.

@@ -50,11 +50,30 @@ enum HostResolver {
     /// Converts a server as the C client prints it to the form that this type returns, by removing IPv6 brackets.
     static func address(of server: String) -> String { server.filter { !"[]".contains($0) } }
 
+    /// Converts an address that this type returns to the form that the C client prints, with IPv6 brackets.
+    static func display(_ address: String) -> String {
+        let (host, port) = split(Self.address(of: address))
+        return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+    }
+
+    /// Splits an address that this type returns.
+    static func split(_ address: String) -> (host: String, port: String) {
+        guard let colon = address.lastIndex(of: ":") else { return (address, "") }
+        return (String(address[..<colon]), String(address[colon...].dropFirst()))
+    }
+
+    /// Returns the numeric host and the port of an IPv4 or IPv6 socket address.
+    static func server(at address: UnsafeMutableRawPointer, length: socklen_t) -> ConnectString.Server? {
+        // The port has the same offset in both families.
+        let port = address.loadUnaligned(fromByteOffset: 2, as: UInt16.self).bigEndian
+        return numeric(address.assumingMemoryBound(to: sockaddr.self), length).map { .init(host: $0, port: port) }
+    }
+
     private static func numeric(_ info: addrinfo) -> String? {
         numeric(info.ai_addr, info.ai_addrlen)
     }
 
-    static func numeric(_ address: UnsafeMutablePointer<sockaddr>?, _ length: socklen_t) -> String? {
+    private static func numeric(_ address: UnsafeMutablePointer<sockaddr>?, _ length: socklen_t) -> String? {
         var text = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let status = getnameinfo(
             address, length, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST)

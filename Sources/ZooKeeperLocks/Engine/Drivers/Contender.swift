@@ -168,7 +168,9 @@ final class Contender: Sendable {
         switch exitInfo.reason {
         case .cancelled:
             return .cancelled(path)
-        case .failed(let failure, let operation):
+        case .failed(var failure, let operation):
+            // The end of a session reaches the machine as a bare code.
+            if failure.detail.isEmpty { failure.detail = client.rejectionDetail(for: failure.code) ?? "" }
             return .session(failure.error(operation: operation, path: path))
         case .permitCountMismatch(let found):
             return .permitsDisagree(path, expected: lockQueue.policy.permits ?? 0, found: found)

@@ -213,7 +213,7 @@ extension RequestFailure {
     var isTransient: Bool {
         switch code {
         case let code where code.isTransient: true
-        case .sessionExpired, .authenticationFailed, .notZooKeeper, .closed: true
+        case .sessionExpired, .authenticationFailed, .notZooKeeper, .tlsFailed, .libraryMissing, .closed: true
         default: false
         }
     }

@@ -1,0 +1,169 @@
+import Glibc
+import Locking
+
+/// Adds TLS and SASL to the connections of one C handle, which supports neither.
+///
+/// When the C client starts to connect, the gateway takes its socket and gives it one end of a socket pair instead. A
+/// ``SessionHandshake`` then opens the connection on a dedicated thread, because files, servers and the KDC can all be
+/// slow. Afterwards, a ``Relay`` copies the bytes. The gateway never reconnects by itself, so the C client sees every
+/// failure as a lost connection.
+final class Gateway: Sendable {
+    /// A client's security settings, with the libraries that they need.
+    struct Security: Sendable {
+        var tls: (settings: TLS, library: OpenSSL)?
+        var sasl: (settings: SASL, library: CyrusSASL)?
+        /// Returns the host name that a numeric address was resolved from.
+        var hostName: @Sendable (_ address: String) -> String
+    }
+
+    private struct Attempt {
+        var number = 0
+        var server = ""
+        var stage = SessionHandshake.Stage.connecting
+        var lastProgress = Uptime.now
+        weak var outer: StreamSocket?
+    }
+
+    private struct State {
+        var attempt = Attempt()
+        var policy = HandshakePolicy()
+        var rejection: ZooKeeperError?
+    }
+
+    /// How long to delay the next attempt after a server has failed twice for a reason that a retry will not fix. The C
+    /// client would otherwise start 25 handshakes a second.
+    private static let retryDelay = Duration.milliseconds(500)
+
+    private let security: Security
+    private let state = Locked(State())
+
+    init(_ security: Security) { self.security = security }
+
+    /// The error with which the gateway has ended the session.
+    var rejection: ZooKeeperError? { state.withLock(\.rejection) }
+    /// When the current attempt started, or last received data from its server.
+    var lastProgress: Uptime { state.withLock(\.attempt.lastProgress) }
+    /// The socket that is connected to the current server.
+    var outerSocket: StreamSocket? { state.withLock(\.attempt.outer) }
+
+    /// The latest failure for each server since the last successful connection, including that of an attempt which is
+    /// still waiting for the KDC.
+    var failures: [String: ConnectionFailure] {
+        state.withLock { state in
+            var failures = state.policy.failures
+            if state.attempt.stage == .waitingForKDC, .now - state.attempt.lastProgress > .milliseconds(500) {
+                failures[state.attempt.server] = ConnectionFailure(
+                    server: state.attempt.server, number: ETIMEDOUT,
+                    explanation: "the Kerberos KDC has not responded: check that the KDC in krb5.conf is reachable")
+            }
+            return failures
+        }
+    }
+
+    /// Takes over a socket that the C client has started to connect, before it has sent anything.
+    ///
+    /// - Returns: The server's address, or `nil` after a failure. The caller must then shut the socket down.
+    func intercept(_ socket: Int32, for transport: CClientTransport, timeout: Duration) -> String? {
+        guard let address = StreamSocket.peer(of: socket) else { return nil }
+        let server = HostResolver.display(address)
+        do throws(ConnectionFailure) {
+            let (outer, inner) = try StreamSocket.intercept(socket)
+            let (number, connectionCount) = state.withLock { state in
+                state.attempt = Attempt(number: state.attempt.number + 1, server: server, outer: outer)
+                return (state.attempt.number, state.policy.connectionCount)
+            }
+            let isStarted = DetachedThread.startNow("zk-handshake") { [self, weak transport] in
+                guard case (var failure, let stage)? = open(address, number, outer, inner, timeout) else { return }
+                failure.server = server
+                outer.shutDown()
+                if let transport, record(failure, in: stage, after: connectionCount, transport) {
+                    inner.waitUntilClosedByPeer(atMost: Self.retryDelay)
+                }
+                inner.shutDown()
+            }
+            guard isStarted else { throw ConnectionFailure(number: EAGAIN) }
+            return server
+        } catch {
+            transport.inbox.failures.expect(error.number)
+            return nil
+        }
+    }
+
+    /// Performs the handshake and starts the relay. Returns `nil` on success, or the failure and its stage.
+    private func open(
+        _ address: String, _ number: Int, _ outer: StreamSocket, _ inner: StreamSocket, _ timeout: Duration
+    ) -> (ConnectionFailure, SessionHandshake.Stage)? {
+        var stage = SessionHandshake.Stage.connecting
+        let handshake = SessionHandshake(
+            security: security, host: security.hostName(address), outer: outer, inner: inner, deadline: .now + timeout
+        ) { [self] next in
+            stage = next ?? stage
+            state.withLock { [stage] state in
+                if state.attempt.number == number { (state.attempt.stage, state.attempt.lastProgress) = (stage, .now) }
+            }
+        }
+        do {
+            let (channel, response) = try handshake.run()
+            state.withLock { $0.policy.recordSuccess() }
+            try Relay(server: channel, client: inner, response: response).start()
+            return nil
+        } catch {
+            return (error, stage)
+        }
+    }
+
+    /// Records a failure, and ends the session if the policy requires it.
+    ///
+    /// - Parameter connectionCount: The number of successful connections before the attempt started.
+    /// - Returns: Whether to delay the next attempt.
+    private func record(
+        _ failure: ConnectionFailure, in stage: SessionHandshake.Stage, after connectionCount: Int,
+        _ transport: CClientTransport
+    ) -> Bool {
+        guard let session = transport.handle.withLock(\.session) else { return false }
+        let (others, timeout) = (transport.inbox.failures.all, session.timeout)
+        let untried = transport.hosts.filter { host in !others.contains { $0.server == HostResolver.display(host) } }
+        let (code, isRepeated) = state.withLock { state -> (ZooKeeperError.Code?, Bool) in
+            // A slow attempt can fail after a later one has succeeded.
+            guard state.policy.connectionCount == connectionCount else { return (nil, false) }
+            let isRepeated = state.policy.failures[failure.server]?.code != nil
+            let code = state.policy.record(
+                failure, renewedSession: stage == .authenticating, at: .now, untried: untried, sessionTimeout: timeout)
+            if let code, state.rejection == nil {
+                let detail = [ConnectionFailure](merging: state.policy.failures, into: others).summary
+                state.rejection = ZooKeeperError(code, operation: "connect", detail: detail)
+            }
+            return (code, isRepeated)
+        }
+        if let code { session.end(code) }
+        // After the session has ended, the delay keeps the C client from renewing it again before it is closed.
+        return code != nil || isRepeated && failure.code != nil
+    }
+}
+
+extension [ConnectionFailure] {
+    /// Combines a gateway's failures with those of the C client, which sees only a closed socket if the gateway fails.
+    init(merging preferred: [String: ConnectionFailure], into others: [ConnectionFailure]) {
+        self = (others.filter { preferred[$0.server] == nil } + preferred.values).sorted { $0.server < $1.server }
+    }
+}
+
+extension Gateway.Security {
+    /// Loads the libraries that the settings need. Returns `nil` if the connection is not secured.
+    ///
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
+    init?(tls: TLS?, sasl: SASL?, hostName: @escaping @Sendable (String) -> String) throws(ZooKeeperError) {
+        guard tls != nil || sasl != nil else { return nil }
+        let client = try CClient.opened()
+        // The multi-threaded build connects and sends on its own thread, before its socket could be replaced.
+        guard !client.isThreaded else {
+            throw ZooKeeperError(
+                .libraryMissing, operation: "connect",
+                detail: "TLS and SASL need the single-threaded build of ZooKeeper's C client, but \(client.library) is "
+                    + "in use. Install it: apt install libzookeeper-st2")
+        }
+        self.init(hostName: hostName)
+        if let tls { self.tls = (tls, try .shared()) }
+        if let sasl { self.sasl = (sasl, try .shared()) }
+    }
+}

@@ -1,0 +1,89 @@
+import Glibc
+
+/// Opens one connection on behalf of the C client: TLS, then ZooKeeper's session handshake, then SASL.
+///
+/// The server's response to the session handshake is withheld until SASL has succeeded. The C client sends nothing
+/// until it has that response, so its credentials, watches and requests always follow authentication.
+struct SessionHandshake {
+    enum Stage: Sendable {
+        case connecting
+        case waitingForKDC
+        /// The server has accepted the session, and thereby renewed it.
+        case authenticating
+    }
+
+    let security: Gateway.Security
+    /// The name that the server's certificate and Kerberos principal must have.
+    let host: String
+    let outer: StreamSocket
+    let inner: StreamSocket
+    let deadline: Uptime
+    /// Called when the stage changes or the server has sent data.
+    let onProgress: (Stage?) -> Void
+
+    /// Blocks until the connection is ready to be relayed.
+    ///
+    /// - Returns: The channel, and the bytes that the C client must receive first.
+    func run() throws(ConnectionFailure) -> (channel: ServerChannel, response: [UInt8]) {
+        var tls: TLSEngine?
+        if let (settings, library) = security.tls { tls = try TLSEngine(settings, host: host, library: library) }
+        var sasl: SASLExchange?
+        if let (settings, library) = security.sasl { sasl = try SASLExchange(settings, host: host, library: library) }
+        var server = BlockingChannel(
+            channel: ServerChannel(outer, tls: tls), deadline: deadline, client: inner, onProgress: { onProgress(nil) })
+        try server.connect()
+
+        // Obtain the ticket first, so that a client without one does not renew its session.
+        onProgress(.waitingForKDC)
+        let token = Result { () throws(ConnectionFailure) in try sasl?.start() }
+        onProgress(.connecting)
+        let firstToken = try token.get()
+
+        var client = BlockingChannel(channel: ServerChannel(inner, tls: nil), deadline: deadline)
+        let request = try? client.receivePacket(minimumLength: 0)
+        // If the C client has moved on to another server, this request would take the session away from it.
+        guard let request, !inner.isClosedByPeer else { throw .timedOut }
+        try server.send(request.framed)
+        let response = try server.receivePacket(minimumLength: 36)
+        // The negotiated timeout follows the protocol version. It is zero if the session has expired.
+        if let sasl, let firstToken, response.integer(at: 4) > 0 {
+            onProgress(.authenticating)
+            try authenticate(with: sasl, firstToken, &server)
+        }
+        return (server.channel, response.framed + server.unread)
+    }
+
+    private func authenticate(
+        with sasl: SASLExchange, _ firstToken: [UInt8], _ server: inout BlockingChannel
+    ) throws(ConnectionFailure) {
+        let (requestID, opcode): (Int32, Int32) = (0, 102)
+        var next: [UInt8]? = firstToken
+        while let token = next {
+            try server.send(([UInt8](integer: requestID) + [UInt8](integer: opcode) + token.framed).framed)
+            // The response has a request ID, a zxid and an error code, followed by a token unless there is an error.
+            let response = try server.receivePacket(minimumLength: 16)
+            guard response.integer(at: 12) == 0 else { throw sasl.rejection }
+            next = sasl.isComplete ? nil : try sasl.respond(to: Array(response.dropFirst(20)))
+        }
+    }
+}
+
+extension BlockingChannel {
+    /// Returns the next length-prefixed packet, without its length.
+    fileprivate mutating func receivePacket(minimumLength: Int) throws(ConnectionFailure) -> [UInt8] {
+        let length = Int(try receive(4).integer(at: 0))
+        guard (minimumLength...65_536).contains(length) else {
+            throw ConnectionFailure(number: EPROTO, explanation: "the peer does not speak ZooKeeper's protocol")
+        }
+        return try receive(length)
+    }
+}
+
+extension [UInt8] {
+    fileprivate init(integer: Int32) { self = Swift.withUnsafeBytes(of: integer.bigEndian) { Array($0) } }
+
+    /// The bytes, preceded by their length.
+    fileprivate var framed: [UInt8] { [UInt8](integer: Int32(count)) + self }
+
+    fileprivate func integer(at offset: Int) -> Int32 { dropFirst(offset).prefix(4).reduce(0) { $0 << 8 | Int32($1) } }
+}

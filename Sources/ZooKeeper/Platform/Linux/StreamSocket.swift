@@ -1,0 +1,131 @@
+internal import CZooKeeper
+import Glibc
+
+/// A non-blocking stream socket, which is closed when the last reference to it is released.
+final class StreamSocket: Sendable {
+    let descriptor: Int32
+
+    private init(_ descriptor: Int32) { self.descriptor = descriptor }
+
+    deinit { close(descriptor) }
+
+    private static let type = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
+
+    /// Starts connecting to a numeric address in the form that ``HostResolver`` returns.
+    convenience init(connectingTo address: String) throws(ConnectionFailure) {
+        var (hints, list) = (addrinfo(), UnsafeMutablePointer<addrinfo>?.none)
+        (hints.ai_flags, hints.ai_protocol) = (AI_NUMERICHOST | AI_NUMERICSERV, Int32(IPPROTO_TCP))
+        let (host, port) = HostResolver.split(address)
+        guard getaddrinfo(host, port, &hints, &list) == 0, let info = list?.pointee else {
+            throw ConnectionFailure(number: EINVAL)
+        }
+        defer { freeaddrinfo(list) }
+        self.init(try Self.check(socket(info.ai_family, Self.type, 0)))
+        guard connect(descriptor, info.ai_addr, info.ai_addrlen) == 0 || errno == EINPROGRESS else {
+            throw ConnectionFailure(number: errno)
+        }
+    }
+
+    /// Takes the connection away from `descriptor`, which then refers to one end of a new socket pair.
+    ///
+    /// - Returns: The original connection, and the other end of the pair.
+    static func intercept(_ descriptor: Int32) throws(ConnectionFailure) -> (outer: StreamSocket, inner: StreamSocket) {
+        let outer = StreamSocket(try check(czk_duplicate(descriptor)))
+        let (replacement, inner) = try pair()
+        _ = try withExtendedLifetime(replacement) { () throws(ConnectionFailure) in
+            try check(dup3(replacement.descriptor, descriptor, O_CLOEXEC))
+        }
+        return (outer, inner)
+    }
+
+    static func pair() throws(ConnectionFailure) -> (StreamSocket, StreamSocket) {
+        var ends: [Int32] = [-1, -1]
+        _ = try check(socketpair(AF_UNIX, type, 0, &ends))
+        return (StreamSocket(ends[0]), StreamSocket(ends[1]))
+    }
+
+    /// Returns whether ``intercept(_:)`` has replaced the socket.
+    static func isIntercepted(_ descriptor: Int32) -> Bool { option(SO_DOMAIN, of: descriptor) == AF_UNIX }
+
+    /// Returns the numeric address that a socket is connected or connecting to, in the form that ``HostResolver`` uses.
+    static func peer(of descriptor: Int32) -> String? {
+        var address = sockaddr_storage()
+        // Unlike `getpeername`, this option works while the socket is connecting. It rejects a length that is too large.
+        let isIPv6 = option(SO_DOMAIN, of: descriptor) == AF_INET6
+        var length = socklen_t(isIPv6 ? MemoryLayout<sockaddr_in6>.size : MemoryLayout<sockaddr_in>.size)
+        guard getsockopt(descriptor, SOL_SOCKET, SO_PEERNAME, &address, &length) == 0 else { return nil }
+        return HostResolver.server(at: &address, length: length).map { "\($0.host):\($0.port)" }
+    }
+
+    /// The reason why connecting failed, or 0. Reading this property clears it.
+    var pendingError: Int32 { Self.option(SO_ERROR, of: descriptor) ?? errno }
+
+    /// Whether the peer has closed its end, even if data is left to read.
+    var isClosedByPeer: Bool { waitUntilClosedByPeer(atMost: .zero) }
+
+    @discardableResult
+    func waitUntilClosedByPeer(atMost limit: Duration) -> Bool {
+        var entry = pollfd(fd: descriptor, events: Self.hangUp, revents: 0)
+        return poll(&entry, 1, Int32(clamping: limit.milliseconds)) > 0
+    }
+
+    /// Sends as much as the socket accepts, and removes it from `bytes`.
+    func send(_ bytes: inout ArraySlice<UInt8>) throws(ConnectionFailure) {
+        while !bytes.isEmpty {
+            let count = bytes.withUnsafeBytes { Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+            if count < 0, errno == EAGAIN { return }
+            bytes = bytes.dropFirst(try Self.check(count))
+        }
+        // An empty slice would still retain its buffer.
+        bytes = []
+    }
+
+    /// Returns up to 16 KiB, or an empty array if no data is available.
+    ///
+    /// - Throws: ``ConnectionFailure/closed`` at the end of the stream.
+    func receive() throws(ConnectionFailure) -> [UInt8] {
+        var (count, number) = (0, Int32(0))
+        let bytes = [UInt8](unsafeUninitializedCapacity: 16_384) { buffer, length in
+            count = recv(descriptor, buffer.baseAddress, 16_384, 0)
+            (length, number) = (max(0, count), errno)
+        }
+        if count == 0 { throw .closed }
+        if count < 0, number != EAGAIN { throw ConnectionFailure(number: number) }
+        return bytes
+    }
+
+    /// Blocks until the socket is ready or has failed.
+    ///
+    /// - Parameter other: A socket whose peer ends the wait by closing it.
+    /// - Throws: ``ConnectionFailure/timedOut`` if the deadline passes or `other` is closed first.
+    func wait(forWriting: Bool, until deadline: Uptime, whileOpen other: StreamSocket?) throws(ConnectionFailure) {
+        var entries = [
+            pollfd(fd: descriptor, events: Int16(forWriting ? POLLOUT : POLLIN), revents: 0),
+            pollfd(fd: other?.descriptor ?? -1, events: Self.hangUp, revents: 0),
+        ]
+        while Uptime.now < deadline {
+            let count = poll(&entries, 2, Int32(clamping: (deadline - .now).milliseconds + 1))
+            if count < 0, errno != EINTR { throw ConnectionFailure(number: errno) }
+            guard count > 0 else { continue }
+            guard entries[1].revents == 0 else { break }
+            return
+        }
+        throw .timedOut
+    }
+
+    /// Ends the connection, even if a child process or another thread still has the socket open.
+    func shutDown() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+
+    /// `POLLRDHUP`, which has the same value as its `epoll` counterpart but is not imported.
+    private static let hangUp = Int16(EPOLLRDHUP.rawValue)
+
+    private static func option(_ name: Int32, of descriptor: Int32) -> Int32? {
+        var (value, length) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
+        return getsockopt(descriptor, SOL_SOCKET, name, &value, &length) == 0 ? value : nil
+    }
+
+    private static func check<Value: SignedInteger>(_ result: Value) throws(ConnectionFailure) -> Value {
+        guard result >= 0 else { throw ConnectionFailure(number: errno) }
+        return result
+    }
+}
