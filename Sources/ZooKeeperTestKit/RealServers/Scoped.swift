@@ -8,11 +8,17 @@ protocol Scoped: AnyObject, Sendable {
 }
 
 extension TestServer: Scoped {
-    func startServers() async throws { try await restart() }
+    func startServers() async throws {
+        try await prepareCertificates()
+        try await restart()
+    }
 }
 
 extension TestEnsemble: Scoped {
-    func startServers() async throws { try await start() }
+    func startServers() async throws {
+        try await prepareCertificates()
+        try await start()
+    }
 }
 
 extension Scoped {

@@ -21,11 +21,17 @@ extension TestServer {
         public var jvmOptions: [String] = []
         /// How long to wait for the server to begin serving requests after a start or restart. Default: 60 s.
         public var startTimeout: Duration = .seconds(60)
+        /// Whether the server accepts only TLS connections, with a certificate for `localhost` and 127.0.0.1. This needs
+        /// the `openssl` command. Default: `nil`, which means no TLS.
+        public var tls: TLSMode?
+        /// The SASL mechanism that clients must use. Default: `nil`, which means no SASL.
+        public var sasl: SASLMode?
 
         /// Creates the default configuration.
         public init() {}
 
         func validate() throws(TestKitError) {
+            try sasl?.validate()
             for (name, value) in [("tickTime", tickTime), ("containerCheckInterval", containerCheckInterval)]
             where !(1...Int64(Int32.max)).contains(value.milliseconds) {
                 throw TestKitError(.invalidConfiguration, "\(name) is \(value); it must be from 1 ms to 24 days.")

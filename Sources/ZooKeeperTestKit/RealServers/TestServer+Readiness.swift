@@ -1,4 +1,6 @@
 #if Tools
+import Locking
+
 extension TestServer {
     /// Sends a ZooKeeper four-letter command, such as `srvr`, `mntr`, `wchs`, `dump` or `cons`, and returns the
     /// response.
@@ -12,7 +14,7 @@ extension TestServer {
     public func fourLetterWord(_ word: String, timeout: Duration = .seconds(5)) async throws -> String {
         let command = try FourLetterWord(word)
         do {
-            return try await command.send(toPort: port, timeout: timeout)
+            return try await send(command, timeout: timeout)
         } catch let error as TestKitError {
             throw TestKitError(error.code, "\(name) did not respond to \(word): \(error.message)", logTail: logTail)
         }
@@ -36,15 +38,15 @@ extension TestServer {
                     logTail: logTail
                 )
             }
-            // There is no notification when a server is ready, so poll.
-            try await Task.sleep(for: .milliseconds(10))
+            // There is no notification when a server is ready, so poll. A TLS probe costs the server much more.
+            try await Task.sleep(for: .milliseconds(configuration.tls == nil ? 10 : 100))
         }
     }
 
     /// Returns the mode that the server reports (`standalone`, `leader` or `follower`), or `nil` if it is paused or not
     /// serving requests.
     func mode() async -> String? {
-        guard let response = try? await FourLetterWord("srvr").send(toPort: port, timeout: Self.probeTimeout) else {
+        guard let response = try? await send(FourLetterWord("srvr"), timeout: probeTimeout) else {
             return nil
         }
         let lines = response.split(separator: "\n")
@@ -54,13 +56,21 @@ extension TestServer {
     private func isServing() async -> Bool {
         guard await mode() != nil,
             // A different server that has taken the port would respond too, so compare the data directory.
-            let settings = try? await FourLetterWord("conf").send(toPort: port, timeout: Self.probeTimeout)
+            let settings = try? await send(FourLetterWord("conf"), timeout: probeTimeout)
         else { return false }
         return settings.contains("dataDir=" + (configuration.additionalSettings["dataDir"] ?? files.data))
     }
 
     /// The timeout for a single probe. It is short because a starting server may accept a connection and never respond.
-    private static let probeTimeout = Duration.milliseconds(500)
+    /// A server's first TLS handshakes are slow, because they load many classes.
+    private var probeTimeout: Duration { configuration.tls == nil ? .milliseconds(500) : .seconds(2) }
+
+    private func send(_ command: FourLetterWord, timeout: Duration) async throws -> String {
+        guard let certificates = security.withLock(\.certificates) else {
+            return try await command.send(toPort: port, timeout: timeout)
+        }
+        return try await command.send(toPort: port, using: certificates, timeout: timeout)
+    }
 
     private func exitedEarly(status: String) -> TestKitError {
         let tail = logTail

@@ -26,6 +26,8 @@ public final class TestServer: Sendable {
     let configuration: Configuration
     let files: ServerFiles
     let lifecycle = Locked(Lifecycle.down)
+    /// The security settings for the next start.
+    let security: Locked<ServerSecurity>
     /// The server's ensemble membership, or `nil` for a standalone server.
     let membership: QuorumMembership?
     private let installation: ServerInstallation
@@ -41,6 +43,7 @@ public final class TestServer: Sendable {
         try configuration.validate()
         self.configuration = configuration
         self.membership = membership
+        security = Locked(ServerSecurity(sasl: configuration.sasl))
         installation = try ServerInstallation(environment: environment)
         reservation = try PortReservation.any()
         files = ServerFiles(environment: environment)
@@ -49,7 +52,7 @@ public final class TestServer: Sendable {
 
     /// The connect string for clients, such as `127.0.0.1:12345`. It does not change when the server restarts.
     public var connectString: String { "127.0.0.1:\(port)" }
-    /// The client port. It does not change when the server restarts.
+    /// The client port, which is the `secureClientPort` of a TLS server. It does not change when the server restarts.
     public var port: Int { reservation.port }
     /// The server's member number (ZooKeeper's `myid`), starting from 1, or `nil` for a standalone server.
     public var memberNumber: Int? { membership?.number }
@@ -108,13 +111,15 @@ public final class TestServer: Sendable {
 
     /// Writes the configuration files and starts the process.
     func launch() async throws(TestKitError) -> (process: ServerProcess, exit: Task<String, Never>) {
-        let settings = ServerSettings(configuration, membership, port: port, dataDirectory: files.data)
+        let security = security.withLock { $0 }
+        let settings = ServerSettings(configuration, membership, security, port: port, dataDirectory: files.data)
+        if let login = security.loginConfiguration { try ServerFiles.write(login, to: files.login) }
         if let membership { try files.write(memberNumber: membership.number) }
         try ServerFiles.write(settings.text, to: files.settings)
         try ServerFiles.write(JavaCommand.logback, to: files.logging)
         let archive = await ClassArchives.shared.archive(for: installation)
-        let command = JavaCommand(installation, configuration, files: files, archive: archive)
-        return try await ServerProcess.launch(command, files: files)
+        let command = JavaCommand(installation, configuration, security, files: files, archive: archive)
+        return try await ServerProcess.launch(command.words, files: files)
     }
 }
 #endif

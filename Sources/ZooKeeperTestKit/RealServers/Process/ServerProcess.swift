@@ -24,7 +24,7 @@ final class ServerProcess: Sendable {
     /// - Returns: The process, and a task that completes when the process exits and describes its exit status.
     /// - Throws: `spawnFailed`.
     static func launch(
-        _ command: JavaCommand,
+        _ command: [String],
         files: ServerFiles
     ) async throws(TestKitError) -> (process: ServerProcess, exit: Task<String, Never>) {
         let process = ServerProcess()
@@ -79,12 +79,12 @@ final class ServerProcess: Sendable {
         """
 
     private func run(
-        _ command: JavaCommand,
+        _ command: [String],
         files: ServerFiles,
         onStart: @Sendable () -> Void
     ) async -> String {
         do {
-            let arguments = ["-c", Self.launcher, "zookeeper-testkit-server", files.directory] + command.words
+            let arguments = ["-c", Self.launcher, "zookeeper-testkit-server", files.directory] + command
             let result = try await Subprocess.run(
                 .name("sh"),
                 arguments: Arguments(arguments),

@@ -8,8 +8,8 @@ struct JavaCommand: Sendable, Equatable {
 
     /// - Parameter archive: The path of a class data sharing archive; see ``ClassArchives``.
     init(
-        _ installation: ServerInstallation, _ configuration: TestServer.Configuration, files: ServerFiles,
-        archive: String? = nil
+        _ installation: ServerInstallation, _ configuration: TestServer.Configuration,
+        _ security: ServerSecurity = .init(), files: ServerFiles, archive: String? = nil
     ) {
         let options = [
             // A test server runs for only seconds, so the C2 compiler and parallel collectors would just waste time.
@@ -29,7 +29,7 @@ struct JavaCommand: Sendable, Equatable {
         let collector = specifiesCollector ? [] : ["-XX:+UseSerialGC"]
         words =
             [installation.java] + collector + options + (archive.map { ["-XX:SharedArchiveFile=\($0)"] } ?? [])
-            + configuration.jvmOptions
+            + security.jvmOptions(files: files) + configuration.jvmOptions
             + ["-cp", installation.classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", files.settings]
     }
 

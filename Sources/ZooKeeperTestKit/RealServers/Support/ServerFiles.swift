@@ -11,6 +11,8 @@ struct ServerFiles: Sendable {
     var log: String { directory + "/server.log" }
     /// The logback configuration file, for servers that use logback.
     var logging: String { directory + "/logback.xml" }
+    /// The JAAS configuration file, for servers that use SASL.
+    var login: String { directory + "/jaas.conf" }
     /// The server's PID file. The guardian kills the process recorded in every `.pid` file in the directory.
     var processIdentifier: String { directory + "/server.pid" }
 
@@ -45,7 +47,8 @@ struct ServerFiles: Sendable {
         try Self.write("\(memberNumber)\n", to: data + "/myid")
     }
 
-    private static func failure(_ step: String, _ path: String) -> TestKitError {
+    /// Returns the error for a file operation that has just set `errno`.
+    static func failure(_ step: String, _ path: String) -> TestKitError {
         TestKitError(.directoryUnusable, "Could not \(step) \(path): \(String(cString: strerror(errno))).")
     }
 

@@ -72,7 +72,7 @@ struct ServerInstallation: Sendable, Hashable {
             }
             return entries.map(files.absolute).joined(separator: ":")
         }
-        // This jar's manifest lists all of its dependencies except a logging backend.
+        // This jar's manifest lists all of its dependencies except a logging backend and the codec that TLS needs.
         let server = jarDirectory + "/zookeeper.jar"
         guard files.exists(server) else {
             throw TestKitError(
@@ -81,8 +81,8 @@ struct ServerInstallation: Sendable, Hashable {
                     + "To use other jars, set ZOOKEEPER_CLASSPATH."
             )
         }
-        let logging = jarDirectory + "/slf4j-simple.jar"
-        return files.exists(logging) ? server + ":" + logging : server
+        let others = ["/slf4j-simple.jar", "/netty-codec.jar"].map { jarDirectory + $0 }.filter(files.exists)
+        return ([server] + others).joined(separator: ":")
     }
 }
 #endif

@@ -8,20 +8,23 @@ struct ServerSettings: Sendable, Equatable {
     /// - Parameters:
     ///   - configuration: The test's configuration. Its `additionalSettings` override everything else.
     ///   - membership: The server's membership in an ensemble, if any.
+    ///   - security: The server's TLS and SASL settings.
     ///   - port: The client port, on 127.0.0.1.
     ///   - dataDirectory: The directory for snapshots and transaction logs.
     init(
         _ configuration: TestServer.Configuration,
         _ membership: QuorumMembership? = nil,
+        _ security: ServerSecurity = .init(),
         port: Int,
         dataDirectory: String
     ) {
+        let portKey = security.certificates == nil ? "clientPort" : "secureClientPort"
         values = [
             "tickTime": String(configuration.tickTime.milliseconds),
             "dataDir": dataDirectory,
-            "clientPort": String(port),
+            portKey: String(port),
             // Keep the server unreachable from other machines.
-            "clientPortAddress": "127.0.0.1",
+            portKey + "Address": "127.0.0.1",
             "maxClientCnxns": String(configuration.maxClientConnections),
             // The HTTP admin server would need its own port and would slow down startup.
             "admin.enableServer": "false",
@@ -30,6 +33,7 @@ struct ServerSettings: Sendable, Equatable {
             "forceSync": "no",
             "extendedTypesEnabled": String(configuration.extendedTypes),
         ]
+        values.merge(security.settings) { _, secure in secure }
         values.merge(membership?.settings ?? [:]) { _, quorum in quorum }
         values.merge(configuration.additionalSettings) { _, additional in additional }
     }
