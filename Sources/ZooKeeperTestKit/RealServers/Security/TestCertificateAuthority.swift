@@ -117,7 +117,7 @@ public struct TestCertificateAuthority: Sendable {
         // Before OpenSSL 3.4, only the `ca` command accepts explicit dates.
         let now = time(nil)
         let certificate = try await OpenSSLCommand.run(
-            ["ca", "-batch", "-config", "openssl.cnf", "-in", "request.pem", "-preserveDN", "-notext", "-rand_serial"]
+            ["ca", "-batch", "-config", "openssl.cnf", "-in", "request.pem", "-preserveDN", "-notext"]
                 + ["-startdate", Self.date(now + min(0, seconds) - day), "-enddate", Self.date(now + seconds)],
             in: folder)
         let issued = Certificate(
@@ -176,6 +176,7 @@ public struct TestCertificateAuthority: Sendable {
         certificate = ../authority.pem
         private_key = ../authority.key
         database = index
+        rand_serial = yes
         new_certs_dir = .
         default_md = sha256
         policy = policy
