@@ -4,6 +4,8 @@
 here=$(dirname -- "$(readlink -f -- "${BASH_SOURCE[0]}")")
 # shellcheck source-path=SCRIPTDIR source=java.sh
 . "$here/java.sh"
+# shellcheck source-path=SCRIPTDIR source=security.bash
+. "$here/security.bash"
 
 fail() {
     printf '%s: %s\n' "${0##*/}" "$1" >&2
@@ -65,7 +67,9 @@ server_pid() {
 }
 
 server_port() {
-    sed -n 's/^clientPort=//p' "$directory/zoo.cfg"
+    local key=clientPort
+    ! requires_tls "$directory" || key=secureClientPort
+    sed -n "s/^$key=//p" "$directory/zoo.cfg"
 }
 
 # The addresses of all members, for a client.
@@ -82,6 +86,10 @@ connect_string() {
 
 # Asks the server a four-letter word. The time limit is for one that is paused, or so young that it never answers.
 ask() {
+    if requires_tls "$directory"; then
+        ask_over_tls "$directory" "$(server_port)" "$1"
+        return
+    fi
     # shellcheck disable=SC2016 # the inner shell expands
     timeout 2 bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$2" && printf %s "$1" >&3 && cat <&3' ask "$1" "$(server_port)" \
         2>/dev/null
