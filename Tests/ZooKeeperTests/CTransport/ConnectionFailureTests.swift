@@ -15,7 +15,7 @@ import Testing
         failures.read(Self.line("10.0.0.1:2181", errno: "111(Connection refused)"))
         failures.read(Self.line("10.0.0.1:2181", errno: "112(Host is down)"))
         failures.read(Self.line("10.9.9.9:2181", errno: "111(Connection refused)"))
-        failures.expect(ETIMEDOUT)
+        failures.expect(ConnectionFailure.timedOut.number)
         failures.read(Self.line("[::1]:2181", errno: "32(Broken pipe)"))
         failures.read(" zk retcode=-4, errno=1 Socket ")
         #expect(failures.causes == ["10.0.0.1:2181: the server closed the connection", "[::1]:2181: no response"])
