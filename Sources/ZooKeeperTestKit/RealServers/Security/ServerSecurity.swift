@@ -70,8 +70,7 @@ struct ServerSecurity: Sendable {
 
     func jvmOptions(files: ServerFiles) -> [String] {
         guard let sasl else { return [] }
-        // Java would otherwise treat "${...}" in a password as a reference to a system property.
-        let options = ["-Djava.security.auth.login.config=\(files.login)", "-Dpolicy.expandProperties=false"]
+        let options = ["-Djava.security.auth.login.config=\(files.login)", "-Dtestkit.dollar=$"]
         guard case .kerberos(_, _, let file) = sasl.mechanism else { return options }
         return options + ["-Djava.security.krb5.conf=\(file)"]
     }
@@ -91,7 +90,10 @@ struct ServerSecurity: Sendable {
     }
 
     private static func quoted(_ text: String) -> String {
-        let escapes: [Unicode.Scalar: String] = ["\\": "\\\\", "\"": "\\\"", "\n": "\\n", "\r": "\\r"]
+        // Java replaces "${...}" with a system property, and has no escape sequence for a dollar sign.
+        let escapes: [Unicode.Scalar: String] = [
+            "$": "${testkit.dollar}", "\\": "\\\\", "\"": "\\\"", "\n": "\\n", "\r": "\\r",
+        ]
         return "\"" + text.unicodeScalars.map { escapes[$0] ?? String($0) }.joined() + "\""
     }
 }

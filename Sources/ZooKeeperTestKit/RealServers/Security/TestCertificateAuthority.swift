@@ -98,8 +98,10 @@ public struct TestCertificateAuthority: Sendable {
         _ subject: String, _ extensions: String, _ validity: Duration, _ password: String
     ) async throws -> Certificate {
         let name = try Self.openSSLName(subject)
-        let (seconds, day) = (Int(validity.bounded.components.seconds), 86_400)
-        guard abs(seconds) <= 50 * 366 * day, !password.utf8.contains(where: { $0 == 0 || $0 == 10 }) else {
+        let (seconds, day) = (
+            Int(min(max(validity, .seconds(Int32.min)), .seconds(Int32.max)).components.seconds), 86_400
+        )
+        guard seconds.magnitude <= 50 * 366 * day, !password.utf8.contains(where: { $0 == 0 || $0 == 10 }) else {
             throw TestKitError(
                 .invalidConfiguration,
                 "Cannot issue a certificate for \(subject): the validity must be within 50 years, and the key password "
