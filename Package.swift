@@ -246,7 +246,8 @@ if !isPortable {
                 "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
             ],
             // Everything but `Smoke` and `Support`.
-            exclude: includesAllTests ? [] : ["Client", "Examples", "Locks", "Recipes", "TestKit", "Zklock"],
+            exclude: includesAllTests
+                ? [] : ["Client", "Examples", "Locks", "Recipes", "Security", "TestKit", "Zklock"],
             swiftSettings: baseSettings
         ),
     ]
