@@ -16,13 +16,33 @@ extension ZooKeeperClient.Configuration {
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
+    /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
+    /// | `tls.ca` | `ZOOKEEPER_TLS_CA` | ``TLS/authorityFile`` |
+    /// | `tls.cert` | `ZOOKEEPER_TLS_CERT` | ``TLS/certificateFile`` |
+    /// | `tls.key` | `ZOOKEEPER_TLS_KEY` | ``TLS/keyFile`` |
+    /// | `tls.key.password` | `ZOOKEEPER_TLS_KEY_PASSWORD` | ``TLS/keyPassword`` |
+    /// | `tls.verify.hostname` | `ZOOKEEPER_TLS_VERIFY_HOSTNAME` | ``TLS/verifiesHostName`` |
+    /// | `sasl.mechanism` | `ZOOKEEPER_SASL_MECHANISM` | `digest-md5` or `kerberos`; the other `sasl` keys imply it |
+    /// | `sasl.user`, `sasl.password` | `ZOOKEEPER_SASL_USER`, `ZOOKEEPER_SASL_PASSWORD` | ``SASL/digestMD5(user:password:)`` |
+    /// | `sasl.service` | `ZOOKEEPER_SASL_SERVICE` | ``SASL/kerberos(service:)`` |
     ///
-    /// A timeout can be a number or a numeric string.
+    /// A timeout can be a number or a numeric string. Passwords are read as secrets.
+    ///
+    /// A TLS or SASL setting that is empty, incomplete or contradicts another is an error. A `ConfigReader` cannot list
+    /// its keys, so a misspelt key goes unnoticed. Set `tls.enabled` as well as the files, so that one misspelt key
+    /// cannot turn TLS off.
     ///
     /// - Throws: The error thrown by the `ConfigReader` if `servers` is missing, or ``ZooKeeperError`` with the code
-    ///   `invalidArgument` if a value cannot be parsed.
+    ///   `invalidArgument` if a value cannot be parsed or the settings conflict.
     public init(config: ConfigReader) throws {
-        self.init(servers: try config.requiredString(forKey: "servers"))
+        try self.init(servers: config.requiredString(forKey: "servers"), config: config)
+    }
+
+    /// Reads every setting of ``init(config:)`` except `servers`, for an application that gets its servers elsewhere.
+    ///
+    /// - Throws: ``ZooKeeperError`` with the code `invalidArgument` if a value cannot be parsed or the settings conflict.
+    public init(servers: String, config: ConfigReader) throws {
+        self.init(servers: servers)
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
@@ -32,6 +52,90 @@ extension ZooKeeperClient.Configuration {
         case (.some, nil): throw Self.invalidSetting("user is set without a password: set both or neither")
         case (nil, .some): throw Self.invalidSetting("password is set without a user: set both or neither")
         }
+        tls = try Self.tlsSettings(config)
+        sasl = try Self.saslSettings(config)
+        if let error = tls?.validationError ?? sasl?.validationError { throw Self.invalidSetting(error.detail) }
+    }
+
+    private static func tlsSettings(_ config: ConfigReader) throws -> TLS? {
+        try rejectValue(forGroup: "tls", insteadOf: "tls.enabled", config)
+        let authority = try nonEmptyString("tls.ca", config)
+        let certificate = try nonEmptyString("tls.cert", config)
+        let key = try nonEmptyString("tls.key", config)
+        let password = try nonEmptyString("tls.key.password", config, isSecret: true)
+        let verifiesHostName = try boolean("tls.verify.hostname", config)
+        let hasDetails = [authority, certificate, key, password].contains { $0 != nil } || verifiesHostName != nil
+        guard try boolean("tls.enabled", config) ?? hasDetails else {
+            guard hasDetails else { return nil }
+            throw invalidSetting("tls.enabled is false, but other tls settings are set: remove them, or enable TLS")
+        }
+        if certificate == nil, key != nil || password != nil {
+            throw invalidSetting("tls.key or tls.key.password is set without a certificate: set tls.cert too")
+        }
+        // Errors and descriptions quote file names, so they would reveal a key that was given in place of one.
+        guard ![authority, certificate, key].contains(where: { $0?.contains("-----BEGIN") == true }) else {
+            throw invalidSetting("tls.ca, tls.cert or tls.key contains PEM text: set it to the path of a file")
+        }
+        var tls = TLS(
+            authorityFile: authority ?? "", certificateFile: certificate ?? "", keyFile: key ?? "",
+            keyPassword: password ?? "")
+        tls.verifiesHostName = verifiesHostName ?? true
+        return tls
+    }
+
+    private static func saslSettings(_ config: ConfigReader) throws -> SASL? {
+        try rejectValue(forGroup: "sasl", insteadOf: "sasl.mechanism", config)
+        let user = try nonEmptyString("sasl.user", config)
+        let password = try nonEmptyString("sasl.password", config, isSecret: true)
+        let service = try nonEmptyString("sasl.service", config)
+        let hasLogin = user != nil || password != nil
+        let implied = hasLogin ? "digest-md5" : service.map { _ in "kerberos" }
+        guard let mechanism = try nonEmptyString("sasl.mechanism", config) ?? implied else { return nil }
+        switch mechanism.lowercased() {
+        case "digest-md5":
+            guard service == nil else {
+                throw invalidSetting("sasl.service applies only to Kerberos, not to digest-md5: remove it")
+            }
+            guard let user, let password else {
+                throw invalidSetting("digest-md5 needs a user and a password: set both sasl.user and sasl.password")
+            }
+            return .digestMD5(user: user, password: password)
+        case "kerberos", "gssapi":
+            guard !hasLogin else {
+                throw invalidSetting("Kerberos uses a ticket or a keytab: remove sasl.user and sasl.password")
+            }
+            return service.map { .kerberos(service: $0) } ?? .kerberos()
+        default: throw invalidSetting("'\(mechanism)' is not a valid sasl.mechanism: set it to digest-md5 or kerberos")
+        }
+    }
+
+    /// Rejects a likely mistake such as `ZOOKEEPER_TLS=true`, which would otherwise leave the connection unprotected.
+    private static func rejectValue(forGroup group: ConfigKey, insteadOf key: ConfigKey, _ config: ConfigReader) throws
+    {
+        guard config.string(forKey: group, isSecret: true) != nil || hasValue(group, config, isSecret: true) else {
+            return
+        }
+        throw invalidSetting("\(group) is a group of settings and cannot have a value: set \(key) instead")
+    }
+
+    private static func boolean(_ key: ConfigKey, _ config: ConfigReader) throws -> Bool? {
+        let text =
+            config.string(forKey: key) ?? config.bool(forKey: key)?.description ?? config.int(forKey: key)?.description
+        switch text?.lowercased() {
+        case "true", "yes", "on", "1": return true
+        case "false", "no", "off", "0": return false
+        case nil where !hasValue(key, config): return nil
+        default: throw invalidSetting("\(key) is not a Boolean: set it to true or false")
+        }
+    }
+
+    /// An empty value usually comes from a template or a shell variable that was not filled in.
+    private static func nonEmptyString(_ key: ConfigKey, _ config: ConfigReader, isSecret: Bool = false) throws
+        -> String?
+    {
+        let text = try string(key, config, isSecret: isSecret)
+        guard text != "" else { throw invalidSetting("\(key) is empty: give it a value, or remove it") }
+        return text
     }
 
     private static func seconds(_ key: ConfigKey, _ config: ConfigReader) throws -> Duration? {

@@ -40,6 +40,8 @@ import ZooKeeper
         arguments: [
             ("session.timeout", true), ("request.timeout", ConfigValue(.intArray([30]), isSecret: false)),
             ("connect.timeout", ConfigValue(.double(.nan), isSecret: false)), ("user", 4711), ("password", 4711),
+            ("tls.enabled", 4711), ("tls.enabled", 0.5), ("tls.ca", true), ("tls.key.password", 4711), ("tls", true),
+            ("sasl.mechanism", true), ("sasl.password", 4711),
         ] as [(AbsoluteConfigKey, ConfigValue)])
     func valueOfTheWrongTypeIsAnErrorThatNamesTheKey(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws {
         let error = try #require(throws: ZooKeeperError.self) { try read(key, value) }
@@ -56,6 +58,55 @@ import ZooKeeper
     func invalidSettingsAreRejectedWithoutRevealingThePassword(_ variables: [String: String]) {
         let error = #expect(throws: (any Error).self) { try read(variables) }
         #expect(!"\(error as Any)".contains("secret"))
+    }
+
+    /// Reads variables that are given without the prefix `ZOOKEEPER_`.
+    private func readSecurity(_ variables: [String: String]) throws -> ZooKeeperClient.Configuration {
+        let provider = EnvironmentVariablesProvider(environmentVariables: variables)
+        return try .init(servers: "zk1:2281", config: ConfigReader(provider: provider))
+    }
+
+    @Test func tlsIsEnabledByItsSwitchOrByAnyOtherSetting() throws {
+        #expect(try readSecurity([:]).tls == nil)
+        #expect(try readSecurity(["TLS_ENABLED": "false"]).tls == nil)
+        #expect(try readSecurity(["TLS_ENABLED": "True"]).tls == TLS())
+        #expect(try read("tls.enabled", true).tls == TLS())
+        #expect(try readSecurity(["TLS_CA": "ca"]).tls == TLS(authorityFile: "ca"))
+        var expected = TLS(authorityFile: "ca", certificateFile: "cert", keyFile: "key", keyPassword: "secret")
+        expected.verifiesHostName = false
+        let all = try read([
+            "ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_TLS_CA": "ca", "ZOOKEEPER_TLS_CERT": "cert",
+            "ZOOKEEPER_TLS_KEY": "key", "ZOOKEEPER_TLS_KEY_PASSWORD": "secret", "ZOOKEEPER_TLS_VERIFY_HOSTNAME": "no",
+        ])
+        #expect(all.tls == expected)
+    }
+
+    @Test func saslMechanismIsNamedOrImplied() throws {
+        #expect(try readSecurity([:]).sasl == nil)
+        var login = ["SASL_USER": "shop", "SASL_PASSWORD": "secret"]
+        #expect(try readSecurity(login).sasl == .digestMD5(user: "shop", password: "secret"))
+        login["SASL_MECHANISM"] = "DIGEST-MD5"
+        #expect(try readSecurity(login).sasl == .digestMD5(user: "shop", password: "secret"))
+        #expect(try readSecurity(["SASL_MECHANISM": "kerberos"]).sasl == .kerberos())
+        #expect(try readSecurity(["SASL_SERVICE": "zk"]).sasl == .kerberos(service: "zk"))
+    }
+
+    @Test(
+        arguments: [
+            (["TLS_ENABLED": "ture"], "tls.enabled"), (["TLS_ENABLED": ""], "tls.enabled"),
+            (["TLS": "true"], "set tls.enabled"), (["TLS_CA": ""], "tls.ca is empty"),
+            (["TLS_ENABLED": "false", "TLS_CA": "ca"], "tls.enabled is false"), (["TLS_KEY": "key"], "tls.cert"),
+            (["TLS_KEY_PASSWORD": "secret"], "tls.cert"), (["TLS_VERIFY_HOSTNAME": "false"], "authority file"),
+            (["TLS_CERT": "cert", "TLS_KEY": "-----BEGIN PRIVATE KEY-----secret"], "PEM text"),
+            (["SASL": "shop:secret"], "set sasl.mechanism"), (["SASL_MECHANISM": "plain"], "'plain'"),
+            (["SASL_MECHANISM": "digest-md5"], "sasl.user"), (["SASL_USER": "shop"], "sasl.password"),
+            (["SASL_PASSWORD": "secret"], "sasl.user"),
+            (["SASL_MECHANISM": "kerberos", "SASL_PASSWORD": "secret"], "remove sasl.user"),
+            (["SASL_USER": "shop", "SASL_PASSWORD": "secret", "SASL_SERVICE": "zk"], "sasl.service"),
+        ] as [([String: String], String)])
+    func mistypedOrIncompleteSecuritySettingIsAnError(_ variables: [String: String], _ text: String) throws {
+        let error = try #require(throws: ZooKeeperError.self) { try readSecurity(variables) }
+        #expect(error.code == .invalidArgument && "\(error)".contains(text) && !"\(error)".contains("secret"))
     }
 }
 #endif
