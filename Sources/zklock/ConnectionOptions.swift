@@ -27,6 +27,9 @@ struct ConnectionOptions: ParsableArguments {
             valueName: "file"), completion: .file())
     var authFile: String?
 
+    @OptionGroup(title: "TLS") var tls: TLSOptions
+    @OptionGroup(title: "SASL") var sasl: SASLOptions
+
     /// Longer than the library's default, because `--kill-after` uses up part of each lease.
     static let defaultSessionTimeout = Duration.seconds(15)
     /// The range of session timeouts that the client can request.
@@ -51,13 +54,18 @@ struct ConnectionOptions: ParsableArguments {
             ?? Self.defaultServers
     }
 
-    /// - Throws: `ValidationError` if the auth file cannot be read or does not contain a credential.
+    /// - Throws: `ValidationError` if the security settings conflict, or one of their files cannot be used.
     func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false) throws -> ZooKeeperClient.Configuration
     {
         var configuration = ZooKeeperClient.Configuration(servers: connectString)
         configuration.sessionTimeout = self.sessionTimeout ?? sessionTimeout ?? Self.defaultSessionTimeout
         configuration.connectTimeout = .seconds(10)
         configuration.credentials = try credential().map { [$0] } ?? []
+        configuration.tls = try tls.settings()
+        configuration.sasl = try sasl.settings()
+        if configuration.tls != nil || configuration.sasl != nil {
+            do throws(ZooKeeperError) { try configuration.validate() } catch { throw ValidationError(error.detail) }
+        }
         if isVerbose {
             configuration.logger = Logger(label: "zklock") { _ in VerboseLog() }
             configuration.logger.logLevel = .warning
@@ -68,9 +76,10 @@ struct ConnectionOptions: ParsableArguments {
         return configuration
     }
 
-    /// Whether an option or environment variable specifies a credential. Reading the credential may still fail.
+    /// Whether an option or environment variable gives the client an identity. Reading its files may still fail.
     var hasCredentialSource: Bool {
         authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
+            || sasl.isSpecified || tls.hasCertificate
     }
 
     /// Reads the credential from a file or the environment. It is never passed as an argument, because every user on

@@ -1,7 +1,11 @@
 import ArgumentParser
 import ZooKeeper
 
-extension Credential {
+/// A user and password from a file or an environment variable.
+private struct Login {
+    let user: String
+    let password: String
+
     /// Reads `user:password` from the first line that is neither empty nor a comment (`#`). Spaces around the user and
     /// the password are ignored.
     ///
@@ -15,15 +19,41 @@ extension Credential {
         let parts = line.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(\.trimmed)
         guard parts.count == 2 else { throw ValidationError("\(source) has no colon: expected user:password") }
         guard !parts[0].isEmpty else { throw ValidationError("\(source) has no user: expected user:password") }
-        self = .digest(user: parts[0], password: parts[1])
+        (user, password) = (parts[0], parts[1])
+    }
+}
+
+extension Credential {
+    /// - Throws: `ValidationError` if the text does not contain `user:password`.
+    init(saved text: String, in source: String) throws {
+        let login = try Login(saved: text, in: source)
+        self = .digest(user: login.user, password: login.password)
     }
 
-    /// - Throws: `ValidationError` if the bytes are not text.
+    /// - Throws: `ValidationError` if the bytes are not text, or do not contain `user:password`.
     init(saved bytes: [UInt8], in source: String) throws {
-        guard let text = SavedText.text(bytes) else {
+        try self.init(saved: SavedText.requiredText(bytes, in: source), in: source)
+    }
+}
+
+extension SASL {
+    /// - Throws: `ValidationError` if the bytes are not text, or do not contain `user:password`.
+    init(saved bytes: [UInt8], in source: String) throws {
+        let login = try Login(saved: SavedText.requiredText(bytes, in: source), in: source)
+        guard !login.password.isEmpty else {
+            throw ValidationError("\(source) has no password: expected user:password")
+        }
+        self = .digestMD5(user: login.user, password: login.password)
+    }
+}
+
+extension SavedText {
+    /// - Throws: `ValidationError` if the bytes are not text.
+    static func requiredText(_ bytes: [UInt8], in source: String) throws -> String {
+        guard let text = text(bytes) else {
             throw ValidationError("\(source) is neither UTF-8 nor UTF-16: save it as UTF-8")
         }
-        try self.init(saved: text, in: source)
+        return text
     }
 }
 

@@ -39,7 +39,7 @@ extension Zklock {
     /// help as an error.
     static func terminate(with error: any Error) -> Never {
         if error is ZklockError || error is LockError || error is ZooKeeperError {
-            printMessage("\(error)")
+            printMessage(Remedy.message(for: error))
             Glibc.exit(ExitStatus.failed.rawValue)
         }
         let status = exitCode(for: error)

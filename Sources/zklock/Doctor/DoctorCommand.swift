@@ -18,9 +18,13 @@ struct DoctorCommand: AsyncParsableCommand {
             command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
             unknown.
 
+            With TLS, it also reports when the servers' and the client's certificates expire, and warns if less than \
+            30 days remain.
+
             Examples:
               zklock doctor
               zklock doctor --servers zk1:2181,zk2:2181,zk3:2181 /locks
+              zklock doctor --servers zk1:2281 --tls-ca ca.pem --sasl-file login
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -29,18 +33,20 @@ struct DoctorCommand: AsyncParsableCommand {
     var path: NodePath?
 
     func run() async throws {
+        var configuration = try connection.configuration()
+        configuration.connectTimeout = .seconds(5)
         var findings = Findings()
         checkLibrary(&findings)
-        let check = await checkMembers(&findings)
+        let check = await checkMembers(tls: configuration.tls, &findings)
         do {
-            var configuration = try connection.configuration()
-            configuration.connectTimeout = .seconds(5)
             let client = try await ZooKeeperClient.connect(configuration)
+            findings.ok("connected to \(client.connectedServer ?? "?")")
+            checkSecurity(configuration, &findings)
             await checkSession(client, requested: configuration.sessionTimeout, check, &findings)
             await checkLock(client, &findings)
             await checkContainers(client, &findings)
             await client.close()
-        } catch let error as ZooKeeperError {
+        } catch {
             findings.failure("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)
         }
         guard findings.passed else { throw ExitCode(ExitStatus.failed.rawValue) }
@@ -61,17 +67,45 @@ struct DoctorCommand: AsyncParsableCommand {
         }
     }
 
-    private func checkMembers(_ findings: inout Findings) async -> TimeoutCheck {
+    private func checkSecurity(_ configuration: ZooKeeperClient.Configuration, _ findings: inout Findings) {
+        if let tls = configuration.tls { findings.ok("the connection uses \(tls)") }
+        guard let sasl = configuration.sasl else { return }
+        guard configuration.tls == nil else { return findings.ok("the connection uses \(sasl)") }
+        findings.warning(
+            "the connection uses \(sasl), but is not encrypted",
+            "use the servers' secureClientPort with --tls, because SASL protects nothing after the login")
+    }
+
+    /// Returns a server's response to `srvr`, or reports why there is none.
+    private func status(of server: ServerProbe, _ findings: inout Findings) async -> ServerQuery.Response? {
+        do {
+            let response = try await server.sendCommand("srvr")
+            if !response.bytes.isEmpty { return response }
+        } catch {
+            if error.code != .connectionLost {
+                findings.failure(
+                    "cannot query \(server.name): \(error.detail)", Remedy.text(for: error) ?? "check --servers")
+                return nil
+            }
+        }
+        findings.failure(
+            "\(server.name) does not respond",
+            "check that it is running, that the port is correct, and that it "
+                + (server.tls == nil ? "does not require TLS" : "accepts TLS with this client's certificate"))
+        return nil
+    }
+
+    private func checkMembers(tls: TLS?, _ findings: inout Findings) async -> TimeoutCheck {
         var leaders = 0
         var timings: [ServerTiming] = []
-        let servers = ServerProbe.servers(in: connection.connectString)
+        var certificates = CertificateCheck()
+        let servers = ServerProbe.servers(in: connection.connectString, tls: tls)
         for server in servers {
-            guard let text = await server.sendCommand("srvr") else {
-                findings.failure(
-                    "\(server.name) does not respond",
-                    "check that it is running, that the port is correct, and that it does not require TLS")
-                continue
-            }
+            guard let status = await status(of: server, &findings) else { continue }
+            let expiries = certificates.findings(
+                server: server.name, chain: status.serverCertificates, client: status.clientCertificate)
+            for finding in expiries { findings.add(finding) }
+            let text = status.text
             let response = ServerResponse(text)
             guard let mode = response["Mode"] else {
                 if text.contains("not currently serving") {
@@ -100,7 +134,7 @@ struct DoctorCommand: AsyncParsableCommand {
                     "\(server.name) is newer than the versions that zklock was tested with",
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
-            let settings = await server.sendCommand("conf").map(ServerResponse.init)
+            let settings = try? await ServerResponse(server.sendCommand("conf").text)
             timings.append(await ServerTiming(of: server, settings: settings, isObserver: mode == "observer"))
             if let limit = settings?["maxClientCnxns"] {
                 let advice = "each running or waiting zklock needs one"
@@ -126,7 +160,6 @@ struct DoctorCommand: AsyncParsableCommand {
     private func checkSession(
         _ client: ZooKeeperClient, requested: Duration, _ check: TimeoutCheck, _ findings: inout Findings
     ) async {
-        findings.ok("connected to \(client.connectedServer ?? "?")")
         do throws(ZooKeeperError) {
             var reads: [Duration] = []
             var writes: [Duration] = []

@@ -1,24 +1,35 @@
 import ZooKeeper
 import ZooKeeperLocks
 
-/// The fixes that `zklock doctor` suggests for errors, in terms of zklock options and server settings.
+/// The fixes that zklock suggests for errors, in terms of zklock options and server settings.
 enum Remedy {
     static let lostQuorum =
         "it is not part of a quorum: check that a majority of the members are running and can reach each other"
     static let noConnection = "start a majority of the servers, or specify others with --servers"
 
-    /// Returns `nil` if the error has no specific remedy.
+    /// The ways to give the client an identity.
+    static let identityOptions = "ZKLOCK_AUTH, --auth-file, --sasl-file, --kerberos, --tls-cert"
+    private static let tlsOptions = "--tls, --tls-ca, --tls-cert, --tls-key, --tls-key-password-file"
+
+    /// Describes an error in one line. The library's advice on TLS and authentication cannot name zklock's options, so
+    /// they are appended.
+    static func message(for error: any Error) -> String {
+        switch code(of: error) {
+        case .tlsFailed?: "\(error) (see \(tlsOptions))"
+        case .authenticationFailed?: "\(error) (see \(identityOptions))"
+        default: "\(error)"
+        }
+    }
+
+    /// Returns the advice of `zklock doctor`, or `nil` if the error has no specific remedy.
     static func text(for error: any Error) -> String? {
-        if case LockError.session(let error) = error { return text(for: error) }
-        guard let code = (error as? ZooKeeperError)?.code else { return nil }
+        guard let code = code(of: error) else { return nil }
         switch code {
-        case .authenticationFailed:
-            return
-                "provide a user and password that the servers accept (ZKLOCK_AUTH, --auth-file); zklock supports the "
-                + "digest scheme, but not SASL"
+        case .authenticationFailed: return "provide an identity that the servers accept (\(identityOptions))"
         case .notAuthorized:
-            return "request the create permission there, authenticate (ZKLOCK_AUTH, --auth-file), or specify "
-                + "another path"
+            return "request the create permission there, authenticate (\(identityOptions)), or specify another path"
+        case .tlsFailed: return "check the ports in --servers, and the TLS options (\(tlsOptions))"
+        case .libraryMissing: return "install the missing library"
         case .ephemeralOnLocalSession:
             return "set localSessionsUpgradingEnabled=true or localSessionsEnabled=false on all members"
         case .invalidTimeout: return "lower minSessionTimeout or tickTime on all members; both are in milliseconds"
@@ -30,5 +41,10 @@ enum Remedy {
         case .notZooKeeper: return "specify the servers' clientPort with --servers"
         default: return nil
         }
+    }
+
+    private static func code(of error: any Error) -> ZooKeeperError.Code? {
+        if case LockError.session(let error) = error { return error.code }
+        return (error as? ZooKeeperError)?.code
     }
 }

@@ -1,31 +1,27 @@
 import ZooKeeper
 
-/// Queries one server directly over separate TCP connections, bypassing the client.
+/// Queries one server directly over separate connections, bypassing the client.
 struct ServerProbe: Sendable {
     let host: String
-    let port: String
+    let port: UInt16
+    let tls: TLS?
 
     /// Returns the servers in a connect string that the client has accepted.
-    static func servers(in text: String) -> [ServerProbe] {
+    static func servers(in text: String, tls: TLS? = nil) -> [ServerProbe] {
         text.prefix { $0 != "/" }.split(separator: ",").compactMap { item in
             let item = item.drop { $0 == " " }
             guard let colon = item.lastIndex(of: ":") else { return nil }
             let host = item[..<colon].drop { $0 == "[" }.prefix { $0 != "]" }
-            return ServerProbe(host: String(host), port: String(item[item.index(after: colon)...].prefix { $0 != " " }))
+            let port = UInt16(item[item.index(after: colon)...].prefix { $0 != " " })
+            return port.map { ServerProbe(host: String(host), port: $0, tls: tls) }
         }
     }
 
     var name: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// Sends a four-letter command.
-    ///
-    /// - Returns: The response, or `nil` if none arrives in time. If the command is not in `4lw.commands.whitelist`,
-    ///   the response says so.
-    func sendCommand(_ word: String) async -> String? {
-        await exchange { connection in
-            guard connection.send(Array(word.utf8)) else { return nil }
-            return connection.receive(upTo: 1 << 20).map { String(decoding: $0, as: UTF8.self) }
-        }
+    /// Sends a four-letter command. If the command is not in `4lw.commands.whitelist`, the response says so.
+    func sendCommand(_ word: String) async throws(ZooKeeperError) -> ServerQuery.Response {
+        try await send(Array(word.utf8), limit: 1 << 20)
     }
 
     /// Determines the range of session timeouts that the server grants, by opening and closing two sessions. This does
@@ -40,21 +36,18 @@ struct ServerProbe: Sendable {
     }
 
     private func negotiate(milliseconds: Int32) async -> Duration? {
-        await exchange { connection in
-            // ConnectRequest: protocol version, last zxid (two words), timeout, session ID (two words), and a password
-            // of 16 bytes.
-            guard connection.send(Self.packet([0, 0, 0, milliseconds, 0, 0, 16, 0, 0, 0, 0])),
-                // ConnectResponse: length, protocol version and timeout. The remaining fields are not needed.
-                let response = connection.receive(upTo: 12), response.count == 12
-            else { return nil }
-            let words = stride(from: 0, to: 12, by: 4).map { start in
-                response[start..<start + 4].reduce(Int32(0)) { $0 << 8 | Int32($1) }
-            }
-            guard (16...1024).contains(words[0]), words[1] == 0, words[2] > 0 else { return nil }
-            // Send closeSession (opcode -11) with xid 1. The server then closes the connection.
-            if connection.send(Self.packet([1, -11])) { _ = connection.receive(upTo: 4096) }
-            return .milliseconds(words[2])
+        // ConnectRequest: protocol version, last zxid (two words), timeout, session ID (two words), and a password of
+        // 16 bytes.
+        let open = Self.packet([0, 0, 0, milliseconds, 0, 0, 16, 0, 0, 0, 0])
+        // closeSession (opcode -11) with xid 1. The server reads it once the session exists, and closes the connection.
+        let close = Self.packet([1, -11])
+        guard let response = try? await send(open + close, limit: 4096).bytes, response.count >= 12 else { return nil }
+        // ConnectResponse: length, protocol version and timeout. The remaining fields are not needed.
+        let words = stride(from: 0, to: 12, by: 4).map { start in
+            response[start..<start + 4].reduce(Int32(0)) { $0 << 8 | Int32($1) }
         }
+        guard (16...1024).contains(words[0]), words[1] == 0, words[2] > 0 else { return nil }
+        return .milliseconds(words[2])
     }
 
     /// Encodes big-endian words, preceded by their length in bytes.
@@ -62,13 +55,17 @@ struct ServerProbe: Sendable {
         ([Int32(words.count * 4)] + words).flatMap { word in withUnsafeBytes(of: word.bigEndian) { Array($0) } }
     }
 
-    private func exchange<Value: Sendable>(_ body: @escaping @Sendable (ProbeConnection) -> Value?) async -> Value? {
-        let result = Promise<Value?>()
+    private func send(_ request: [UInt8], limit: Int) async throws(ZooKeeperError) -> ServerQuery.Response {
+        let result = Promise<Result<ServerQuery.Response, ZooKeeperError>>()
         // Resolving a name and connecting block the thread.
         DetachedThread.start("zk-probe") {
-            result.resolve(ProbeConnection.with(host: host, port: port, until: .now + .seconds(3), body))
+            result.resolve(
+                Result { () throws(ZooKeeperError) in
+                    try ServerQuery.send(
+                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: .seconds(3))
+                })
         }
-        return await result.value()
+        return try await result.value().get()
     }
 }
 

@@ -37,7 +37,7 @@ struct BreakCommand: AsyncParsableCommand {
         guard token.rawValue != 0 else {
             throw ValidationError(
                 "token 0 is a placeholder for any contender that you have no permission to read: "
-                    + "authenticate as that contender's user (ZKLOCK_AUTH, --auth-file)")
+                    + "authenticate as that contender's user (\(Remedy.identityOptions))")
         }
     }
 

@@ -70,6 +70,6 @@ struct ListCommand: AsyncParsableCommand {
         let shown = paths.prefix(5)
         let rest = paths.count > shown.count ? " and \(paths.count - shown.count) more" : ""
         return "no permission to read \(shown.map(\.string).joined(separator: ", "))\(rest); "
-            + "authenticate as a user with read permission (ZKLOCK_AUTH, --auth-file), or list another path"
+            + "authenticate as a user with read permission (\(Remedy.identityOptions)), or list another path"
     }
 }

@@ -82,7 +82,9 @@ struct CommandOptions: ParsableArguments {
             }
         }
         if isPrivate, !connection.hasCredentialSource {
-            throw ValidationError("--private needs a user and password: set ZKLOCK_AUTH or --auth-file")
+            throw ValidationError(
+                "--private needs a user and password or another identity: set ZKLOCK_AUTH, --auth-file, --sasl-file, "
+                    + "--kerberos or --tls-cert")
         }
     }
 

@@ -140,7 +140,7 @@ extension LockedRun {
     mutating func handleFailure(_ error: any Error) async -> RunOutcome {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(_, let ahead, let holder) = error else {
-            reporter.error("\(error)")
+            reporter.error(Remedy.message(for: error))
             return RunOutcome(.failed)
         }
         hasTimedOut = true

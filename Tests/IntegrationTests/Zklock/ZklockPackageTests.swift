@@ -18,7 +18,7 @@ import ZooKeeper
                 package=$('\(Self.script)' --binary "$ZKLOCK" --output . 2> log) || { cat log >&2; exit 1; }
                 dpkg-deb --extract "$package" root
                 (cd root && find * -type f | LC_ALL=C sort)
-                dpkg-deb --field "$package" Package Version Depends | sed 's/, .*//'
+                dpkg-deb --field "$package" Package Version Depends Recommends Suggests | sed '/^Depends/s/, .*//'
                 find root -type f -empty
                 root/usr/bin/zklock --version
                 grep -ho '/usr[a-z/]*/zklock run' root/usr/share/doc/zklock/examples/* | sort -u
@@ -43,6 +43,8 @@ import ZooKeeper
                     Package: zklock
                     Version: \(version.dropFirst("zklock ".count).dropLast().replacing("-", with: "~"))-1
                     Depends: libzookeeper-st2 | libzookeeper-mt2
+                    Recommends: libssl3t64 | libssl3, libsasl2-2, libsasl2-modules
+                    Suggests: libsasl2-modules-gssapi-mit
                     \(version)/usr/bin/zklock run
 
                     """)

@@ -1,0 +1,68 @@
+import ArgumentParser
+import ZooKeeper
+
+/// The options that authenticate with SASL. An option for one mechanism overrides the variables for the other.
+struct SASLOptions: ParsableArguments {
+    @Option(
+        help: .init(
+            "Authenticate with SASL DIGEST-MD5, using the user:password on the first line of this file "
+                + "(default: $ZKLOCK_SASL_FILE; without a file, user:password is read from $ZKLOCK_SASL).",
+            valueName: "file"), completion: .file())
+    var saslFile: String?
+
+    @Flag(
+        help: .init(
+            "Authenticate with Kerberos, using the ticket from kinit or the keytab in $KRB5_CLIENT_KTNAME "
+                + "(default: $ZKLOCK_KERBEROS)."))
+    var kerberos = false
+
+    @Option(
+        help: .init(
+            "The service name in the servers' Kerberos principal (default: $ZKLOCK_KERBEROS_SERVICE, or zookeeper). "
+                + "Implies --kerberos.",
+            valueName: "name"))
+    var kerberosService: String?
+
+    /// Whether an option or environment variable selects a mechanism. Reading its settings may still fail.
+    var isSpecified: Bool {
+        // A conflict counts too, so that `settings` gets to report it.
+        do { return try mechanism(Environment.bytes) != nil } catch { return true }
+    }
+
+    /// Returns the settings, or `nil` to connect without SASL. Call this only once, since the file may be a pipe.
+    ///
+    /// - Throws: `ValidationError` if the settings conflict, or the user and password cannot be read.
+    func settings(_ environment: Setting.Lookup = Environment.bytes) throws -> SASL? {
+        switch try mechanism(environment) {
+        case nil: nil
+        case .kerberos(let service): service.map { .kerberos(service: $0) } ?? .kerberos()
+        case .digestFile(let file): try SASL(saved: file.fileContents(), in: file.text)
+        case .digest(let variable): try SASL(saved: variable.bytes, in: variable.source)
+        }
+    }
+
+    private enum Mechanism {
+        case digestFile(Setting), digest(Setting), kerberos(service: String?)
+    }
+
+    private func mechanism(_ environment: Setting.Lookup) throws -> Mechanism? {
+        let file = Setting("--sasl-file", saslFile, or: "ZKLOCK_SASL_FILE", in: environment)
+        let service = Setting("--kerberos-service", kerberosService, or: "ZKLOCK_KERBEROS_SERVICE", in: environment)
+        if kerberos || kerberosService != nil {
+            guard saslFile == nil else { throw ValidationError("use either --sasl-file or --kerberos, not both") }
+            return .kerberos(service: service?.text)
+        }
+        if let file, file.isOption { return .digestFile(file) }
+
+        let digest = file ?? Setting("ZKLOCK_SASL", in: environment)
+        let flag = Setting("ZKLOCK_KERBEROS", in: environment)
+        guard try flag?.boolean() ?? (service != nil), let selector = flag ?? service else {
+            return file.map(Mechanism.digestFile) ?? digest.map(Mechanism.digest)
+        }
+        if let digest {
+            throw ValidationError(
+                "\(digest.source) and \(selector.source) select different SASL mechanisms: unset one of them")
+        }
+        return .kerberos(service: service?.text)
+    }
+}
