@@ -4,6 +4,10 @@ import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
 
+#if ConfigurationSupport
+import Configuration
+#endif
+
 /// One candidate in an election. Start several in different terminals or on different machines, then stop the leader.
 @main
 struct Candidate: AsyncParsableCommand {
@@ -13,6 +17,9 @@ struct Candidate: AsyncParsableCommand {
         discussion: """
             Ctrl-C resigns, and the next candidate takes over immediately. After a kill -9, the next candidate takes \
             over when the session expires. If standard input is a pipe, the candidate exits when the pipe is closed.
+
+            For TLS or SASL, set the variables that ZooKeeperClient.Configuration(config:) reads, such as \
+            ZOOKEEPER_TLS_CA and ZOOKEEPER_SASL_MECHANISM. This needs the default trait ConfigurationSupport.
             """)
 
     @Option(help: .init("The ZooKeeper servers.", valueName: "host:port,..."))
@@ -45,16 +52,25 @@ struct Candidate: AsyncParsableCommand {
             }
             return file
         }
-        let (service, servers) = (self, self.servers)
+        let (service, configuration) = (self, try clientConfiguration())
         let task = Task {
-            var configuration = ZooKeeperClient.Configuration(servers: servers)
-            configuration.sessionTimeout = sessionTimeout
             try await ZooKeeperClient.with(configuration) { client in
                 try await service.participate(client) { Terminal.write($0 + "\n", to: output ?? STDOUT_FILENO) }
             }
         }
         ShutdownListener().await { task.cancel() }
         try await task.value
+    }
+
+    private func clientConfiguration() throws -> ZooKeeperClient.Configuration {
+        #if ConfigurationSupport
+        let config = ConfigReader(provider: EnvironmentVariablesProvider()).scoped(to: "zookeeper")
+        var configuration = try ZooKeeperClient.Configuration(servers: servers, config: config)
+        #else
+        var configuration = ZooKeeperClient.Configuration(servers: servers)
+        #endif
+        configuration.sessionTimeout = sessionTimeout
+        return configuration
     }
 
     private func participate(_ client: ZooKeeperClient, _ log: @escaping @Sendable (String) -> Void) async throws {

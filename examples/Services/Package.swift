@@ -11,6 +11,7 @@ let settings: [SwiftSetting] = [
 
 extension Target.Dependency {
     static let argumentParser = product(name: "ArgumentParser", package: "swift-argument-parser")
+    static let configuration = product(name: "Configuration", package: "swift-configuration")
     static let faultKit = product(name: "ZooKeeperFaultKit", package: "swift-zookeeper-locks")
     static let httpClient = product(name: "AsyncHTTPClient", package: "async-http-client")
     static let httpTypes = product(name: "HTTPTypes", package: "swift-http-types")
@@ -49,6 +50,7 @@ let package = Package(
     dependencies: [
         .package(name: "swift-zookeeper-locks", path: "../.."),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
+        .package(url: "https://github.com/apple/swift-configuration", from: "1.0.0", traits: []),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
@@ -63,7 +65,7 @@ let package = Package(
         .target(
             name: "ExampleSupport",
             dependencies: [
-                .argumentParser, .logging, .sqlite, .subprocess, .testKit, .unixSignals, .zookeeper,
+                .argumentParser, .configuration, .logging, .sqlite, .subprocess, .testKit, .unixSignals, .zookeeper,
             ],
             path: "ExampleSupport",
             swiftSettings: settings

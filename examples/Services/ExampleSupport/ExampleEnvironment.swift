@@ -12,6 +12,10 @@ public struct ExampleEnvironment: Codable, Sendable {
     public var hasNewServers: Bool
     /// The session timeout, which determines how long a crashed process keeps its locks.
     public var sessionTimeout: Duration
+    /// The `ZOOKEEPER_` variables for servers that this run has started, or `nil` to use the process environment.
+    ///
+    /// Child processes receive this value as an argument, so it must not contain a password.
+    public var clientVariables: [String: String]?
 
     /// The session timeout for servers whose tick is unknown. A session timeout must be at least four ticks, and a
     /// server without a `tickTime` setting has ticks of 3 s.
@@ -30,14 +34,17 @@ public struct ExampleEnvironment: Codable, Sendable {
         defer { try? FileManager.default.removeItem(at: directory) }
         let file = database ?? directory.appending(path: "example.sqlite").path
         if let servers {
-            return try await body(
-                ExampleEnvironment(
-                    servers: servers, database: file, hasNewServers: false, sessionTimeout: defaultSessionTimeout))
+            let environment = ExampleEnvironment(
+                servers: servers, database: file, hasNewServers: false, sessionTimeout: defaultSessionTimeout)
+            // Report an invalid variable once, instead of from every child process.
+            _ = try environment.configuration("")
+            return try await body(environment)
         }
         return try await TestServer.with { server in
             // Use a short timeout so that the locks of a killed process are released quickly.
             let environment = ExampleEnvironment(
-                servers: server.connectString, database: file, hasNewServers: true, sessionTimeout: server.tickTime * 6)
+                servers: server.connectString, database: file, hasNewServers: true, sessionTimeout: server.tickTime * 6,
+                clientVariables: [:])
             return try await body(environment)
         }
     }
@@ -45,7 +52,10 @@ public struct ExampleEnvironment: Codable, Sendable {
 
 /// The `--servers` and `--database` options.
 public struct EnvironmentOptions: ParsableArguments, Sendable {
-    @Option(help: "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)")
+    @Option(
+        help: .init(
+            "Existing ZooKeeper servers, such as localhost:2181. (default: a temporary server)",
+            discussion: "For TLS or SASL, set variables such as ZOOKEEPER_TLS_CA and ZOOKEEPER_SASL_MECHANISM."))
     public var servers: String?
 
     @Option(

@@ -49,7 +49,7 @@ extension ExampleEnvironment {
     fileprivate func withClients<R: Sendable>(_ count: Int, _ body: ([ZooKeeperClient]) async throws -> R) async throws
         -> R
     {
-        let configuration = configuration("herd")
+        let configuration = try configuration("herd")
         let clients = try (0..<count).map { _ in try ZooKeeperClient(configuration) }
         return try await withThrowingTaskGroup(of: Void.self) { group in
             for client in clients { group.addTask { await client.run() } }

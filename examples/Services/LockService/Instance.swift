@@ -17,10 +17,12 @@ struct Settings: Assignment {
     var users: [String: String] = [:]
     var limits = ClaimManager.Limits()
     var logLevel = Logger.Level.info
+    /// See `ExampleEnvironment.clientVariables`.
+    var clientVariables: [String: String]?
 
     /// The configuration of the instance's ZooKeeper client.
-    var clientConfiguration: ZooKeeperClient.Configuration {
-        var configuration = ZooKeeperClient.Configuration(servers: servers)
+    func clientConfiguration() throws -> ZooKeeperClient.Configuration {
+        var configuration = try ZooKeeperClient.Configuration(servers: servers, variables: clientVariables)
         configuration.sessionTimeout = sessionTimeout
         // Clients are promised the whole lease and keep their own margin. With a margin here, a lease would be reported
         // as lost, and its lock released, before the promised time.
@@ -35,7 +37,7 @@ struct Settings: Assignment {
     func serve(signals: [UnixSignal], onStart: @escaping @Sendable (Int) -> Void) async throws {
         var logger = Logger.errorsOnly("lock-service")
         logger.logLevel = logLevel
-        try await Server(settings: self, client: try ZooKeeperClient(clientConfiguration), logger: logger)
+        try await Server(settings: self, client: try ZooKeeperClient(clientConfiguration()), logger: logger)
             .run(until: signals, onStart: onStart)
     }
 }

@@ -77,7 +77,7 @@ extension Settings {
         let settings = (0..<count).map { index in
             Settings(
                 servers: environment.servers, sessionTimeout: environment.sessionTimeout, host: "127.0.0.1",
-                port: port == 0 ? 0 : port + index, logLevel: logLevel)
+                port: port == 0 ? 0 : port + index, logLevel: logLevel, clientVariables: environment.clientVariables)
         }
         return try await ProcessPool.with("instance", settings) { processes, ports in
             try await body(processes, try await processes.addresses(by: ports))

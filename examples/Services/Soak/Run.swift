@@ -64,6 +64,7 @@ struct Run: Sendable {
         _ record: Record, _ ledger: Ledger, _ start: ContinuousClock.Instant
     ) async throws -> Verdict {
         var verdict = Verdict(seed: soak.seed, minutes: soak.minutes, servers: await version())
+        verdict.usesTLS = soak.tls
         verdict.faults = record.faults
         var checker = RunChecker(start: start)
         try checker.read(directory, kills: record.kills)
@@ -106,7 +107,7 @@ struct Run: Sendable {
 
     /// Returns the znodes that remain in the queues after all workers have exited, keyed by lock path.
     private func nodesLeft(at paths: [String]) async throws -> [String: [String]] {
-        var configuration = environment.configuration("soak")
+        var configuration = try environment.configuration("soak")
         configuration.servers = ensemble.ensemble.connectString
         return try await ZooKeeperClient.with(configuration) { client in
             var left: [String: [String]] = [:]

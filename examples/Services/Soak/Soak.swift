@@ -43,6 +43,9 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(help: "A new directory for the journals and database. (default: temporary, kept after a violation)")
     var keep: String?
 
+    @Flag(help: "Connect the workers to the servers with mutual TLS.")
+    var tls = false
+
     @Flag(help: "Print one JSON object per line.")
     var json = false
 
@@ -82,13 +85,16 @@ struct Soak: AsyncParsableCommand, Sendable {
     }
 
     private func verdict(in directory: String) async throws -> Verdict {
-        try await PartitionableEnsemble.with(seed: seed) { ensemble in
+        var servers = TestEnsemble.Configuration()
+        if tls { servers.member.tls = .mutual }
+        return try await PartitionableEnsemble.with(configuration: servers, seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")
                 return try await ExampleEnvironment.with(servers: servers, database: "\(directory)/soak.sqlite") {
                     environment in
                     var environment = environment
                     environment.sessionTimeout = .seconds(4)
+                    environment.clientVariables = Self.variables(for: ensemble.ensemble.clientConfiguration.tls)
                     return try await Run(
                         soak: self, directory: directory, environment: environment, ensemble: ensemble, proxies: proxies
                     )
@@ -96,6 +102,15 @@ struct Soak: AsyncParsableCommand, Sendable {
                 }
             }
         }
+    }
+
+    private static func variables(for tls: TLS?) -> [String: String] {
+        guard let tls else { return [:] }
+        let files = [
+            "ZOOKEEPER_TLS_CA": tls.authorityFile, "ZOOKEEPER_TLS_CERT": tls.certificateFile,
+            "ZOOKEEPER_TLS_KEY": tls.keyFile,
+        ]
+        return files.filter { !$0.value.isEmpty }
     }
 
     /// Runs `body` with a proxy in front of each server.

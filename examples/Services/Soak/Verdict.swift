@@ -8,6 +8,7 @@ struct Verdict: Report.Event {
     var minutes: Double
     /// The ZooKeeper version that the servers report.
     var servers: String
+    var usesTLS = false
     var grants = 0
     var faults = 0
     /// How many workers shut down gracefully.
@@ -45,7 +46,8 @@ struct Verdict: Report.Event {
         lines.append(
             "keyed locks: \(groupedTransactions) grouped transactions, \(recreatedKeyPaths) key paths recreated")
         lines.append(
-            "seed \(seed), \(minutes) min, ZooKeeper \(servers): \(violations.count) violations; \(grants) grants, "
+            "seed \(seed), \(minutes) min, ZooKeeper \(servers)\(usesTLS ? " with TLS" : ""): "
+                + "\(violations.count) violations; \(grants) grants, "
                 + "\(faults) faults, longest gap \(longestGap) s, \(stoppedHolders) holders stopped in time\(margin ?? ""), "
                 + "\(refusedWrites) late writes rejected, \(gracefulShutdowns) graceful and "
                 + "\(cancelledShutdowns) cancelled shutdowns with \(holdersInShutdown) holders")

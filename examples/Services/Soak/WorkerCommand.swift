@@ -23,15 +23,15 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
                 return
             }
         }
-        let worker = try Worker(assignment, client: try ZooKeeperClient(configuration))
+        let worker = try Worker(assignment, client: try ZooKeeperClient(clientConfiguration()))
         guard try await worker.run(until: requests) == .finished else { return }
         // The locks are free, and the session has ended.
         try sendToParent(assignment.number)
         await firstSignal.value
     }
 
-    private var configuration: ZooKeeperClient.Configuration {
-        var configuration = assignment.environment.configuration("soak")
+    private func clientConfiguration() throws -> ZooKeeperClient.Configuration {
+        var configuration = try assignment.environment.configuration("soak")
         // Lost connections and lost leases are expected here, so do not log them.
         configuration.logger.logLevel = .critical
         return configuration

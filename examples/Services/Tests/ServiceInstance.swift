@@ -44,7 +44,7 @@ struct ServiceInstance: Sendable {
     }
 
     private static func start(_ settings: Settings, on ensemble: MemoryEnsemble) async throws -> ServiceInstance {
-        let (client, log) = (try await ensemble.connect(settings.clientConfiguration), Log())
+        let (client, log) = (try await ensemble.connect(settings.clientConfiguration()), Log())
         let server = Server(
             settings: settings, client: client,
             logger: Logger(label: "lock-service") { _ in Log.Handler(log: log) })

@@ -16,7 +16,7 @@ import ZooKeeperTestKit
             var environment = environment
             environment.sessionTimeout = .seconds(60)
             let ensemble = MemoryEnsemble(tickTime: .seconds(3))
-            var configuration = environment.configuration("soak")
+            var configuration = try environment.configuration("soak")
             configuration.logger.logLevel = .critical
             try Ledger(environment, nil).prepare()
             let directory = URL(filePath: environment.database).deletingLastPathComponent().path
