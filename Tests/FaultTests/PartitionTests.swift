@@ -28,8 +28,10 @@ extension FaultTests {
         }
 
         private static func establishedConnections(to ports: Set<Int>) throws -> Int {
-            let tables = ["/proc/net/tcp", "/proc/net/tcp6"].filter(FileManager.default.fileExists)
-            return try tables.flatMap { try String(contentsOfFile: $0, encoding: .utf8).split(separator: "\n") }
+            let tables = try ["/proc/net/tcp", "/proc/net/tcp6"].compactMap(FileHandle.init(forReadingAtPath:)).map {
+                String(decoding: try $0.readToEnd() ?? Data(), as: UTF8.self)
+            }
+            return tables.flatMap { $0.split(separator: "\n") }
                 .count { line in
                     let fields = line.split(separator: " ")
                     guard fields.count > 3, fields[3] == "01" else { return false }
