@@ -40,10 +40,9 @@ import ZooKeeper
 
     @Test func tlsPeerFailsWithAdviceToConfigureTLS() async {
         await #expect(processExitsWith: .success) {
-            for (_, error) in try await WrongPeer.errors(from: [.tls]) {
-                #expect(error?.code == .tlsFailed)
-                #expect(error?.detail.contains("this port requires TLS") == true)
-            }
+            let error = try await WrongPeer.error(from: .tls, connectTimeout: .seconds(30))
+            #expect(error?.code == .tlsFailed)
+            #expect(error?.detail.contains("this port requires TLS") == true)
         }
     }
 
@@ -70,7 +69,9 @@ private enum WrongPeer {
         }
     }
 
-    private static func error(from behaviour: FakePeer.Behaviour) async throws -> ZooKeeperError? {
+    static func error(from behaviour: FakePeer.Behaviour, connectTimeout: Duration = connectTimeout) async throws
+        -> ZooKeeperError?
+    {
         try await FakePeer.with(behaviour) { peer in
             var configuration = ZooKeeperClient.Configuration.quiet(peer.connectString)
             configuration.connectTimeout = connectTimeout

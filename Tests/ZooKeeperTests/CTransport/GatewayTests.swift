@@ -1,0 +1,70 @@
+import Logging
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+
+@Suite(.lightweight) struct GatewayTests {
+    @Test func missingLibraryErrorNamesPackageToInstall() {
+        let tls = #expect(throws: ZooKeeperError.self) { try OpenSSL(loading: "libssl.so.0.missing") }
+        #expect(tls?.code == .libraryMissing)
+        #expect(tls?.detail.contains("apt install libssl3") == true)
+        let sasl = #expect(throws: ZooKeeperError.self) { try CyrusSASL(loading: "libc.so.6") }
+        #expect(sasl?.code == .libraryMissing)
+        #expect(sasl?.detail.contains("apt install libsasl2-2") == true)
+    }
+
+    @Test func addressKeepsItsHostNameAfterNameHasMoved() async {
+        let lookupCount = Counter()
+        let lookups = HostLookups(logger: Logger(label: "test")) { _ in
+            HostResolver.LookupResult(addresses: ["10.0.0.\(lookupCount.add()):2281"])
+        }
+        for _ in 1...2 {
+            let finished = Promise<Void>()
+            lookups.lookUp(ConnectString.Server(host: "zk1", port: 2281)) { _ in finished.resolve(()) }
+            await finished.value()
+        }
+        #expect(["10.0.0.1:2281", "10.0.0.2:2281", "::1:2281"].map(lookups.hostName) == ["zk1", "zk1", "::1"])
+    }
+
+    /// Returns the C client's and the server's ends of a running relay.
+    private func startRelay(response: [UInt8] = []) throws -> (client: StreamSocket, server: StreamSocket) {
+        let ((client, inner), (outer, server)) = (try StreamSocket.pair(), try StreamSocket.pair())
+        try Relay(server: ServerChannel(outer, tls: nil), client: inner, response: response).start()
+        return (client, server)
+    }
+
+    private func onThread<Value: Sendable>(
+        with socket: StreamSocket, _ body: @escaping @Sendable (inout BlockingChannel) throws -> Value
+    ) async throws -> Value {
+        try await withCheckedThrowingContinuation { continuation in
+            DetachedThread.start("test") {
+                var channel = BlockingChannel(channel: ServerChannel(socket, tls: nil), deadline: .now + .seconds(60))
+                continuation.resume(with: Result { try body(&channel) })
+            }
+        }
+    }
+
+    @Test(arguments: [true, false]) func relayDeliversEveryByteBeforeClosing(toServer: Bool) async throws {
+        let (client, server) = try startRelay(response: toServer ? [] : [1, 2])
+        let (sender, receiver) = toServer ? (client, server) : (server, client)
+        // Towards the client, exceed the sockets' buffers. A client that closes does not wait for a stalled server.
+        let bytes = (0..<(toServer ? 100_000 : 1_000_000)).map { UInt8(truncatingIfNeeded: $0 % 251) }
+        async let received = onThread(with: receiver) { try $0.receive(upTo: .max) }
+        try await onThread(with: sender) { try $0.send(bytes) }
+        sender.shutDown()
+        let isComplete = try await received == (toServer ? bytes : [1, 2] + bytes)
+        #expect(isComplete)
+    }
+
+    @Test func relayEndsIfClientClosesWhileServerIsStalled() async throws {
+        let (client, server) = try startRelay()
+        try await onThread(with: client) { channel in
+            // The relay must stop reading, so that the client's socket fills up.
+            let hurried = BlockingChannel(channel: channel.channel, deadline: .now + .milliseconds(300))
+            #expect(throws: ConnectionFailure.timedOut) { try hurried.send([UInt8](repeating: 0, count: 8_000_000)) }
+        }
+        client.shutDown()
+        #expect(try await onThread(with: server) { $0.channel.socket.waitUntilClosedByPeer(atMost: .seconds(60)) })
+    }
+}
