@@ -57,12 +57,14 @@ struct ServerProbe: Sendable {
 
     private func send(_ request: [UInt8], limit: Int) async throws(ZooKeeperError) -> ServerQuery.Response {
         let result = Promise<Result<ServerQuery.Response, ZooKeeperError>>()
+        // The first TLS handshakes of a busy server that has just started can take several seconds.
+        let timeout = Duration.seconds(tls == nil ? 3 : 10)
         // Resolving a name and connecting block the thread.
         DetachedThread.start("zk-probe") {
             result.resolve(
                 Result { () throws(ZooKeeperError) in
                     try ServerQuery.send(
-                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: .seconds(3))
+                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout)
                 })
         }
         return try await result.value().get()
