@@ -14,6 +14,8 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     var code: ZooKeeperError.Code?
     /// A more specific reason than `number` gives.
     var explanation: String?
+    /// Whether a temporary condition looks the same, so that `code` applies only if the failure persists.
+    var mayBeTemporary = false
 
     static func tls(_ explanation: String) -> Self { Self(code: .tlsFailed, explanation: explanation) }
     static func sasl(_ explanation: String) -> Self { Self(code: .authenticationFailed, explanation: explanation) }

@@ -12,6 +12,10 @@ struct HandshakePolicy {
     private(set) var connectionCount = 0
     /// When a failed attempt first renewed the session since the last successful connection.
     private var firstRenewal: Uptime?
+    private var firstFailure: Uptime?
+
+    /// How long a failure that may be temporary must persist before it ends a new session.
+    private static let gracePeriod = Duration.seconds(2)
 
     mutating func recordSuccess() {
         connectionCount += 1
@@ -27,6 +31,7 @@ struct HandshakePolicy {
         _ failure: ConnectionFailure, renewedSession: Bool, at now: Uptime, untried: [String], sessionTimeout: Duration
     ) -> ZooKeeperError.Code? {
         failures[failure.server] = failure
+        firstFailure = firstFailure ?? now
         if renewedSession {
             let first = firstRenewal ?? now
             firstRenewal = first
@@ -34,7 +39,9 @@ struct HandshakePolicy {
             if connectionCount > 0, now - first >= sessionTimeout / 2 { return .authenticationFailed }
         }
         guard untried.allSatisfy({ failures[HostResolver.display($0)] != nil }) else { return nil }
-        let codes = failures.sorted { $0.key < $1.key }.compactMap(\.value.code)
+        let isPersistent = now - (firstFailure ?? now) >= Self.gracePeriod
+        let codes = failures.filter { isPersistent || !$0.value.mayBeTemporary }.sorted { $0.key < $1.key }
+            .compactMap(\.value.code)
         if connectionCount == 0 { return codes.first }
         return firstRenewal != nil && codes.contains(.authenticationFailed) ? .authenticationFailed : nil
     }

@@ -1,10 +1,12 @@
+import FoundationEssentials
 import Glibc
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperFaultKit
 import ZooKeeperLocks
 import ZooKeeperTestKit
+
+@testable import ZooKeeper
 
 @Suite(.startsServers) struct SecureEnsembleTests {
     @Test func clientsSurviveFaultsOfOneMember() async throws {
@@ -22,6 +24,16 @@ import ZooKeeperTestKit
         }
     }
 
+    /// Returns the `TCP_USER_TIMEOUT` of each connection to the port, with which the kernel detects a silent machine.
+    private static func userTimeouts(toPort port: Int) -> [Int32] {
+        let descriptors = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
+        return descriptors.compactMap { Int32($0) }.filter { StreamSocket.peer(of: $0) == "127.0.0.1:\(port)" }.map {
+            var (limit, length) = (Int32(-1), socklen_t(MemoryLayout<Int32>.size))
+            getsockopt($0, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &limit, &length)
+            return limit
+        }
+    }
+
     private func expectClientLeavesFrozenMember(_ ensemble: TestEnsemble) async throws {
         try await FaultProxy.with(to: ensemble.members[0]) { first in
             try await FaultProxy.with(to: ensemble.members[1]) { second in
@@ -31,6 +43,7 @@ import ZooKeeperTestKit
                     let (lease, session) = (try await client.lock("/frozen").acquire(), client.sessionID)
                     let (frozen, other) =
                         client.connectedServer == first.connectString ? (first, second) : (second, first)
+                    #expect(Self.userTimeouts(toPort: frozen.port) == [12_000 / 8])
                     await frozen.freeze()
                     try await timing("leaving a frozen member over TLS") {
                         try await Secure.eventually {

@@ -39,7 +39,8 @@ import ZooKeeperTestKit
     }
 
     private static func expectNoLeak(_ configuration: ZooKeeperClient.Configuration) async throws {
-        // The first connection starts the shared threads and opens their descriptors.
+        // The first connection starts the shared threads and opens their descriptors. The first sleep opens a timer.
+        try await Task.sleep(for: .milliseconds(1))
         try await Secure.expectLockRoundTrip(configuration)
         let (descriptors, threads) = (OwnProcess.descriptors, OwnProcess.ownThreads)
         for _ in 0..<10 {

@@ -30,6 +30,15 @@ import Testing
         #expect(harness.fail(second, .timedOut) == .tlsFailed)
     }
 
+    /// A proxy whose server is still starting closes connections just like a port without TLS.
+    @Test func ambiguousFailureEndsNewSessionOnlyIfItPersists() {
+        var harness = Harness(hasConnected: false)
+        let closed = ConnectionFailure(code: .tlsFailed, mayBeTemporary: true)
+        #expect(harness.fail(first, closed) == nil)
+        #expect(harness.fail(second, closed, after: 1) == nil)
+        #expect(harness.fail(first, closed, after: 2) == .tlsFailed)
+    }
+
     @Test func ordinaryOutageNeverEndsSession() {
         for hasConnected in [false, true] {
             var harness = Harness(hasConnected: hasConnected)

@@ -67,8 +67,11 @@ struct BlockingChannel {
     /// A port without TLS takes the start of a handshake for the length of a huge packet, and closes the connection.
     private func explainClosure(_ failure: ConnectionFailure) -> ConnectionFailure {
         guard failure.isClosedByServer, channel.tls != nil, !channel.hasReceivedData else { return failure }
-        return .tls(
+        var explained = ConnectionFailure.tls(
             "the server closed the connection without responding to the TLS handshake, so this port probably does not "
-                + "use TLS: connect to the server's secureClientPort")
+                + "use TLS: connect to the server's secureClientPort. Otherwise, check its connection limit, and that "
+                + "any proxy in front of it can reach it")
+        explained.mayBeTemporary = true
+        return explained
     }
 }

@@ -38,6 +38,7 @@ final class SASLExchange {
     private var connection: OpaquePointer?
     /// The responses to prompts, which the library may refer to until the exchange is disposed of.
     private var strings: [UnsafeMutablePointer<CChar>?] = []
+    private var hasResponded = false
     /// Whether the server has proved its identity, so that the client needs no further token from it.
     private(set) var isComplete = false
 
@@ -49,9 +50,10 @@ final class SASLExchange {
             case .digestMD5: ("DIGEST-MD5", "zookeeper", "zk-sasl-md5", "libsasl2-modules")
             case .kerberos(let service): ("GSSAPI", service, host, "libsasl2-modules-gssapi-mit")
             }
+        // This call may look up the local host name in DNS, so it must not hold the lock. It changes no global state.
+        let creation = library.sasl_client_new(service, server, nil, nil, czk_sasl_callbacks(), 0, &connection)
         let status = Self.globalState.withLock { _ in
-            let status = library.sasl_client_new(service, server, nil, nil, czk_sasl_callbacks(), 0, &connection)
-            guard status == Status.done else { return status }
+            guard creation == Status.done else { return creation }
             // ZooKeeper supports no SASL security layer, so the maximum strength stays zero.
             var properties = czk_sasl_properties()
             let securityProperties: Int32 = 101
@@ -86,7 +88,7 @@ final class SASLExchange {
     /// Returns the response to a token from the server, or `nil` if the exchange is complete and needs none.
     func respond(to challenge: [UInt8]) throws(ConnectionFailure) -> [UInt8]? {
         // A server reports success even if it has not authenticated the client, so only its tokens count.
-        guard !challenge.isEmpty else {
+        guard !challenge.isEmpty, !isPrematureProof(challenge) else {
             throw .sasl(
                 "the server did not complete \(settings): check the credentials, and that the server's JAAS "
                     + "configuration has a 'Server' section for this mechanism")
@@ -101,7 +103,15 @@ final class SASLExchange {
             throw .sasl(
                 "the server could not prove its identity in \(settings) (\(failure)): check the server's address")
         }
+        hasResponded = true
         return isComplete && response.isEmpty ? nil : response
+    }
+
+    /// Returns whether the server has sent its final DIGEST-MD5 token before the client has responded to a challenge.
+    /// The library would compare it with a value that does not exist yet, and crash.
+    private func isPrematureProof(_ token: [UInt8]) -> Bool {
+        guard case .digestMD5 = settings.mechanism, !hasResponded else { return false }
+        return String(decoding: token.prefix(8), as: UTF8.self).lowercased() == "rspauth="
     }
 
     /// The failure to report if the server responds with an error.
