@@ -199,7 +199,7 @@ if !isPortable {
         ),
         .executableTarget(
             name: "leader-election",
-            dependencies: ["ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser],
+            dependencies: ["ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser, .configuration],
             path: "examples/LeaderElection",
             swiftSettings: settings
         ),

@@ -63,6 +63,10 @@ struct ConnectionOptions: ParsableArguments {
         configuration.credentials = try credential().map { [$0] } ?? []
         configuration.tls = try tls.settings()
         configuration.sasl = try sasl.settings()
+        if configuration.tls == nil { try Environment.rejectEmpty("ZKLOCK_TLS", "ZKLOCK_TLS_CA", "ZKLOCK_TLS_CERT") }
+        if configuration.sasl == nil {
+            try Environment.rejectEmpty("ZKLOCK_SASL", "ZKLOCK_SASL_FILE", "ZKLOCK_KERBEROS")
+        }
         if configuration.tls != nil || configuration.sasl != nil {
             do throws(ZooKeeperError) { try configuration.validate() } catch { throw ValidationError(error.detail) }
         }
@@ -110,6 +114,12 @@ enum Environment {
     /// Returns the value of an environment variable, or `nil` if it is unset or empty.
     static subscript(_ name: String) -> String? {
         bytes(of: name).map { String(decoding: $0, as: UTF8.self) }
+    }
+
+    /// Throws if one of the variables is set but empty, so that a failed substitution cannot turn a protection off.
+    static func rejectEmpty(_ names: String...) throws {
+        guard let name = names.first(where: { getenv($0)?.pointee == 0 }) else { return }
+        throw ValidationError("\(name) is set but empty: give it a value, or unset it to connect without it")
     }
 
     static func bytes(of name: String) -> [UInt8]? {

@@ -20,7 +20,7 @@ extension ZooKeeperClient.Configuration {
     /// | `tls.ca` | `ZOOKEEPER_TLS_CA` | ``TLS/authorityFile`` |
     /// | `tls.cert` | `ZOOKEEPER_TLS_CERT` | ``TLS/certificateFile`` |
     /// | `tls.key` | `ZOOKEEPER_TLS_KEY` | ``TLS/keyFile`` |
-    /// | `tls.key.password` | `ZOOKEEPER_TLS_KEY_PASSWORD` | ``TLS/keyPassword`` |
+    /// | `tls.keyPassword` | `ZOOKEEPER_TLS_KEY_PASSWORD` | ``TLS/keyPassword`` |
     /// | `tls.verify.hostname` | `ZOOKEEPER_TLS_VERIFY_HOSTNAME` | ``TLS/verifiesHostName`` |
     /// | `sasl.mechanism` | `ZOOKEEPER_SASL_MECHANISM` | `digest-md5` or `kerberos`; the other `sasl` keys imply it |
     /// | `sasl.user`, `sasl.password` | `ZOOKEEPER_SASL_USER`, `ZOOKEEPER_SASL_PASSWORD` | ``SASL/digestMD5(user:password:)`` |
@@ -62,7 +62,7 @@ extension ZooKeeperClient.Configuration {
         let authority = try nonEmptyString("tls.ca", config)
         let certificate = try nonEmptyString("tls.cert", config)
         let key = try nonEmptyString("tls.key", config)
-        let password = try nonEmptyString("tls.key.password", config, isSecret: true)
+        let password = try nonEmptyString("tls.keyPassword", config, isSecret: true)
         let verifiesHostName = try boolean("tls.verify.hostname", config)
         let hasDetails = [authority, certificate, key, password].contains { $0 != nil } || verifiesHostName != nil
         guard try boolean("tls.enabled", config) ?? hasDetails else {
@@ -70,7 +70,7 @@ extension ZooKeeperClient.Configuration {
             throw invalidSetting("tls.enabled is false, but other tls settings are set: remove them, or enable TLS")
         }
         if certificate == nil, key != nil || password != nil {
-            throw invalidSetting("tls.key or tls.key.password is set without a certificate: set tls.cert too")
+            throw invalidSetting("tls.key or tls.keyPassword is set without a certificate: set tls.cert too")
         }
         // Errors and descriptions quote file names, so they would reveal a key that was given in place of one.
         guard ![authority, certificate, key].contains(where: { $0?.contains("-----BEGIN") == true }) else {

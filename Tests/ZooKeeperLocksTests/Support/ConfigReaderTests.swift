@@ -40,7 +40,7 @@ import ZooKeeper
         arguments: [
             ("session.timeout", true), ("request.timeout", ConfigValue(.intArray([30]), isSecret: false)),
             ("connect.timeout", ConfigValue(.double(.nan), isSecret: false)), ("user", 4711), ("password", 4711),
-            ("tls.enabled", 4711), ("tls.enabled", 0.5), ("tls.ca", true), ("tls.key.password", 4711), ("tls", true),
+            ("tls.enabled", 4711), ("tls.enabled", 0.5), ("tls.ca", true), ("tls.keyPassword", 4711), ("tls", true),
             ("sasl.mechanism", true), ("sasl.password", 4711),
         ] as [(AbsoluteConfigKey, ConfigValue)])
     func valueOfTheWrongTypeIsAnErrorThatNamesTheKey(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws {
