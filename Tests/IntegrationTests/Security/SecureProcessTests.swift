@@ -39,8 +39,9 @@ import ZooKeeperTestKit
     }
 
     private static func expectNoLeak(_ configuration: ZooKeeperClient.Configuration) async throws {
-        // The first connection starts the shared threads and opens their descriptors. The first sleep opens a timer.
-        try await Task.sleep(for: .milliseconds(1))
+        // The first connection starts the shared threads and opens their descriptors. Dispatch opens a timer for the
+        // first sleep that has to wait, which would otherwise be one in `eventually`.
+        _ = try? await within(.milliseconds(200)) { try await Task.sleep(for: .seconds(30)) }
         try await Secure.expectLockRoundTrip(configuration)
         let (descriptors, threads) = (OwnProcess.descriptors, OwnProcess.ownThreads)
         for _ in 0..<10 {
