@@ -8,12 +8,14 @@ import ZooKeeper
 ///     test-worker turns   SERVERS FILE SESSION-TIMEOUT-MS TASKS ROUNDS MAX-CONSECUTIVE LINGER-MS
 ///     test-worker claim   SERVERS FILE SESSION-TIMEOUT-MS NUMBER WORKERS ITEMS BATCH MS-PER-ITEM PAUSE-AFTER
 ///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS COMPUTATION-MS START-MS
+///     test-worker job     SERVERS FILE SESSION-TIMEOUT-MS PERIOD-MS CLOCK-OFFSET-MS CRASH-EVERY
 ///
 /// `FILE` is the log that all processes of a test write to. `END-MS` and `START-MS` are instants on the clock shared by
 /// all processes on the machine; see ``ThisProcess/bootTime``.
 @main enum TestWorker {
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
+        "job": ScheduledWork.self,
     ]
 
     static func main() async throws {

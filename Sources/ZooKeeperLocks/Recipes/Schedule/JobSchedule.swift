@@ -1,0 +1,114 @@
+import ZooKeeper
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+/// The times at which a ``ScheduledJob`` runs. Each time starts a *period*, which lasts until the next one.
+public struct JobSchedule: Sendable {
+    private let nextTime: @Sendable (_ after: Int64) -> Int64?
+    /// Why the schedule's arguments are invalid, or `nil` if they are valid.
+    private(set) var problem: String?
+
+    /// Starts a period at every multiple of `interval` since the Unix epoch. An hourly job therefore runs on the hour in
+    /// UTC, whenever its instances were started.
+    ///
+    /// - Parameter interval: A whole number of milliseconds, from 1 ms to 100 years.
+    public static func every(_ interval: Duration) -> JobSchedule {
+        guard (.milliseconds(1) ... .seconds(3_200_000_000)).contains(interval),
+            .milliseconds(interval.milliseconds) == interval
+        else { return .invalid("the interval must be whole milliseconds from 1 ms to 100 years, but is \(interval)") }
+        let length = interval.milliseconds
+        return JobSchedule { time in time - (time % length + length) % length + length }
+    }
+
+    /// Starts a period every day at a local time.
+    ///
+    /// The job also runs once on a day when the clocks change. If the time is skipped, the job runs when the clocks have
+    /// gone forward. If the time is repeated, the job runs at its first occurrence.
+    public static func daily(hour: Int, minute: Int = 0, in timeZone: TimeZone) -> JobSchedule {
+        guard (0..<24).contains(hour), (0..<60).contains(minute) else {
+            return .invalid("the time must be from 0:00 to 23:59, but has hour \(hour) and minute \(minute)")
+        }
+        var calendar = Calendar(identifier: .gregorian)
+        calendar.timeZone = timeZone
+        return matching(DateComponents(hour: hour, minute: minute, second: 0), in: calendar)
+    }
+
+    /// Starts a period at each date that matches `components`, such as `DateComponents(hour: 6, weekday: 2)` for Mondays
+    /// at 06:00. Changes of the clocks are treated as in ``daily(hour:minute:in:)``.
+    ///
+    /// - Parameters:
+    ///   - components: The components to match.
+    ///   - calendar: The calendar and time zone, which must be the same on all instances.
+    public static func matching(_ components: DateComponents, in calendar: Calendar) -> JobSchedule {
+        JobSchedule { time in
+            let hasHour = components.hour != nil
+            // A search that starts between the two occurrences of a repeated time would find the second one.
+            let start = Date(milliseconds: hasHour ? time - 2 * 86_400_000 : time)
+            let dates = calendar.dates(
+                byMatching: components, startingAt: start, matchingPolicy: .nextTime, repeatedTimePolicy: .first)
+            var previous: Date?
+            for date in dates {
+                defer { previous = date }
+                if hasHour, let previous, calendar.isDate(date, inSameDayAs: previous) { continue }
+                if date.milliseconds > time { return date.milliseconds }
+            }
+            return nil
+        }
+    }
+
+    /// Starts a period at each date of a sequence, such as the recurrences of a `Calendar.RecurrenceRule`.
+    ///
+    /// - Parameter makeDates: Returns the dates in ascending order. It may omit those up to the date that it receives,
+    ///   but the dates themselves must not depend on that date, because all instances must agree on them.
+    public static func dates<Dates: Sequence<Date> & SendableMetatype>(
+        _ makeDates: @escaping @Sendable (_ after: Date) -> Dates
+    ) -> JobSchedule {
+        JobSchedule { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds }
+    }
+
+    /// Returns the first scheduled time after `date`, or `nil` if there is none.
+    public func next(after date: Date) -> Date? { next(after: date.milliseconds).map(Date.init(milliseconds:)) }
+
+    func next(after time: Int64) -> Int64? { nextTime(time) }
+
+    /// Returns the period that contains `time`, or `nil` if none has started in the last 100 years.
+    func period(containing time: Int64) -> JobPeriod? {
+        // Date sequences only run forwards, so look back twice as far until a scheduled time is found.
+        for exponent in 8...42 {
+            guard var start = next(after: time - 1 << exponent), start <= time else { continue }
+            while true {
+                guard let end = next(after: start) else { return JobPeriod(start: start, end: nil) }
+                guard end <= time else { return JobPeriod(start: start, end: end) }
+                start = end
+            }
+        }
+        return nil
+    }
+
+    private static func invalid(_ problem: String) -> JobSchedule {
+        JobSchedule(nextTime: { _ in nil }, problem: problem)
+    }
+}
+
+/// One period of a schedule, in milliseconds since 1970.
+struct JobPeriod: Hashable, Sendable {
+    var start: Int64
+    /// `nil` for the last period of a schedule that ends.
+    var end: Int64?
+
+    var length: Duration? { end.map { .milliseconds($0 - start) } }
+}
+
+extension Date {
+    init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
+
+    /// The milliseconds since 1970, limited to about 30,000 years in either direction.
+    var milliseconds: Int64 {
+        let value = (timeIntervalSince1970 * 1000).rounded()
+        return value.isNaN ? 0 : Int64(max(-1e15, min(1e15, value)))
+    }
+}

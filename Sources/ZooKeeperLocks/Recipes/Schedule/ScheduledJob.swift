@@ -1,0 +1,157 @@
+public import ZooKeeper
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+/// A job that runs on one of an application's instances in each period of a schedule.
+///
+/// ```swift
+/// let job = try client.schedule("/jobs/report", every: .seconds(60))
+/// try await job.run { scheduledTime, lease in
+///     print("building the report for \(scheduledTime) with token \(lease.fencingToken)")
+/// }
+/// ```
+///
+/// A completed period never runs again, whatever the instances' clocks say. If the runner crashes or throws, another
+/// instance retries the period, so the body must tolerate a partial earlier attempt. See <doc:ScheduledJobs>.
+public struct ScheduledJob: Sendable {
+    /// The options for a scheduled job. Use the same ones on all instances.
+    public struct Options: Sendable {
+        /// A description of the application, which is stored with each run. See ``Owner/label``.
+        public var label: String?
+        /// The ACL for the job's znodes.
+        public var acl: [ACL]
+        /// How many attempts all instances together may make for one period. Must be at least 1. The default is 3.
+        public var maximumAttempts: Int
+        /// How long to wait before retrying a body that has thrown an error. The default is 5 s, and the delay is
+        /// limited to a tenth of the period. The instance that failed waits twice as long, so that another goes first.
+        public var retryDelay: Duration
+        /// Whether an instance that starts up runs the current period if no instance was running when that period
+        /// began. The default is `false`. Earlier periods are always skipped.
+        public var makesUpMissedPeriod: Bool
+        /// The time limit for one attempt, or `nil` for no limit. Without a limit, a body that hangs blocks all later
+        /// periods. See ``DistributedLock/Options/maximumHold``.
+        public var maximumHold: Duration?
+        /// The clock for the schedule, or `nil` to use the system's wall clock.
+        public var clock: (any JobClock)?
+
+        /// Creates options, with the default for each omitted argument.
+        public init(
+            label: String? = nil, acl: [ACL] = [.open], maximumAttempts: Int = 3, retryDelay: Duration = .seconds(5),
+            makesUpMissedPeriod: Bool = false, maximumHold: Duration? = nil, clock: (any JobClock)? = nil
+        ) {
+            self.label = label
+            self.acl = acl
+            self.maximumAttempts = maximumAttempts
+            self.retryDelay = retryDelay
+            self.makesUpMissedPeriod = makesUpMissedPeriod
+            self.maximumHold = maximumHold
+            self.clock = clock
+        }
+    }
+
+    /// The times at which the job runs.
+    public let schedule: JobSchedule
+    /// The options of this instance.
+    public let options: Options
+    let lock: DistributedLock
+    let ledger: JobLedger
+
+    /// The path of the job, which is also the path of the lock that its runner holds.
+    public var path: NodePath { lock.path }
+    /// The client whose session holds that lock.
+    public var client: ZooKeeperClient { lock.client }
+
+    /// Creates a job at `path`.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
+    public init(
+        _ path: NodePath, schedule: JobSchedule, client: ZooKeeperClient, options: Options = Options()
+    ) throws(ZooKeeperError) {
+        let problem: String? =
+            if let problem = schedule.problem {
+                problem
+            } else if options.maximumAttempts < 1 {
+                "maximumAttempts must be at least 1, but is \(options.maximumAttempts)"
+            } else if options.retryDelay < .zero {
+                "retryDelay must not be negative, but is \(options.retryDelay)"
+            } else if schedule.next(after: options.clock?.now ?? Date()) == nil {
+                "the schedule has no date in the future; check its date components"
+            } else {
+                nil
+            }
+        if let problem { throw ZooKeeperError(.invalidArgument, operation: "schedule", path: path, detail: problem) }
+        let configuration = QueueConfiguration(label: options.label, acl: options.acl, maximumHold: options.maximumHold)
+        lock = try DistributedLock(path, client: client, configuration: configuration)
+        ledger = try JobLedger(path, client: client, label: options.label, acl: options.acl)
+        (self.schedule, self.options) = (schedule, options)
+    }
+
+    /// Takes part in the job, and runs `body` for each period that this instance gets.
+    ///
+    /// The method returns when the calling task is cancelled, when the client or the task's service shuts down, or when
+    /// the schedule has no more dates. A graceful shutdown lets a running body finish. The method keeps retrying while
+    /// the servers are unavailable.
+    ///
+    /// - Parameters:
+    ///   - isolation: The actor on which `body` runs. Defaults to the caller's actor.
+    ///   - file: The caller's file, which identifies the job in log messages about its lease.
+    ///   - line: The caller's line, which is logged with `file`.
+    ///   - body: The work for one period. It receives the period's scheduled time and the lease, and is cancelled if
+    ///     the lease is lost. Returning completes the period, so a body that stops early must throw. Its errors are
+    ///     logged and recorded, but not rethrown.
+    /// - Throws: ``LockError/session(_:)`` if a permission is missing, the client is closed, or the job's record has an
+    ///   unknown format.
+    public func run(
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (_ scheduledTime: Date, Lease) async throws -> Void
+    ) async throws {
+        try await JobRunner(self, origin: (file, line)).run(isolation: isolation, body)
+    }
+
+    /// Returns the latest run on any instance, or `nil` if the job has never run.
+    ///
+    /// - Throws: The same errors as ``ZooKeeper/ZooKeeperClient/lastRun(ofJobAt:)``.
+    public func lastRun() async throws(ZooKeeperError) -> JobRun? { try await client.lastRun(ofJobAt: path) }
+}
+
+extension ZooKeeperClient {
+    /// Returns the job at `path` that runs at every multiple of `interval` since the Unix epoch.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
+    public func schedule(
+        _ path: String, every interval: Duration, options: ScheduledJob.Options = .init()
+    ) throws(ZooKeeperError) -> ScheduledJob {
+        try schedule(path, on: .every(interval), options: options)
+    }
+
+    /// Returns the job at `path` that runs on the given schedule.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
+    public func schedule(
+        _ path: String, on schedule: JobSchedule, options: ScheduledJob.Options = .init()
+    ) throws(ZooKeeperError) -> ScheduledJob {
+        try ScheduledJob(NodePath(path), schedule: schedule, client: self, options: options)
+    }
+
+    /// Returns the job at `path` that runs at every multiple of `interval` since the Unix epoch.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func schedule(
+        _ path: NodePath, every interval: Duration, options: ScheduledJob.Options = .init()
+    ) throws(ZooKeeperError) -> ScheduledJob {
+        try schedule(path, on: .every(interval), options: options)
+    }
+
+    /// Returns the job at `path` that runs on the given schedule.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func schedule(
+        _ path: NodePath, on schedule: JobSchedule, options: ScheduledJob.Options = .init()
+    ) throws(ZooKeeperError) -> ScheduledJob {
+        try ScheduledJob(path, schedule: schedule, client: self, options: options)
+    }
+}

@@ -1,0 +1,31 @@
+#if ServiceLifecycleSupport
+public import ServiceLifecycle
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+/// A service that takes part in a scheduled job. See ``ScheduledJob/service(_:)``.
+public struct ScheduledService: Service {
+    fileprivate let job: ScheduledJob
+    fileprivate let body: @Sendable (Date, Lease) async throws -> Void
+
+    /// Takes part in the job until the service group shuts down. A graceful shutdown lets a running body finish.
+    ///
+    /// - Throws: Any error thrown by ``ScheduledJob/run(isolation:file:line:_:)``.
+    public func run() async throws { try await job.run(body) }
+}
+
+extension ScheduledJob {
+    /// Returns a service that you add to every instance's `ServiceGroup`, after the client.
+    ///
+    /// - Parameter body: The work for one period, as in ``run(isolation:file:line:_:)``.
+    public func service(
+        _ body: @escaping @Sendable (_ scheduledTime: Date, Lease) async throws -> Void
+    ) -> ScheduledService {
+        ScheduledService(job: self, body: body)
+    }
+}
+#endif
