@@ -1,0 +1,13 @@
+/// The lease that a ``Lockable`` grants. ``Lease`` conforms to it, and a test double supplies its own type.
+public protocol LockLease: Sendable {
+    /// The token to pass to the protected resource. See ``Lease/fencingToken``.
+    var fencingToken: FencingToken { get }
+
+    /// Throws an error if the lock has been lost or released.
+    func checkHeld() throws
+
+    /// Releases the lock. Calling this method again must have no effect.
+    func release() async
+}
+
+extension Lease: LockLease {}

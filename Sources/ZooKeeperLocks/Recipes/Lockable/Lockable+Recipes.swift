@@ -1,0 +1,51 @@
+extension DistributedLock: Lockable {
+    /// Waits until the lock is acquired.
+    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+
+    /// Runs `body` while holding the lock.
+    public func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await withLock(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+}
+
+extension DistributedReadWriteLock.Side: Lockable {
+    /// Waits until this side of the lock is acquired.
+    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+
+    /// Runs `body` while holding this side of the lock.
+    public func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await withLock(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+}
+
+extension DistributedSemaphore: Lockable {
+    /// Waits until one permit is acquired.
+    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+
+    /// Runs `body` while holding one permit.
+    public func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await withPermits(1, timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+}
+
+extension MultiLock: Lockable {
+    /// Waits until all of the locks are acquired.
+    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+
+    /// Runs `body` while holding all of the locks.
+    public func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await withLocks(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+}

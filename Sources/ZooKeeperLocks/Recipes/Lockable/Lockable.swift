@@ -1,0 +1,95 @@
+/// A lock that code can use without knowing its kind, and that a test can replace with a double.
+///
+/// ``DistributedLock``, both sides of a ``DistributedReadWriteLock``, ``DistributedSemaphore`` and ``MultiLock`` conform
+/// to this protocol. A semaphore acquires one permit, and a multi-lock acquires all of its locks.
+///
+/// ```swift
+/// func sell(under lock: some Lockable) async throws {
+///     try await lock.withLock(timeout: .seconds(5)) { lease in try await stock.sell(token: lease.fencingToken) }
+/// }
+/// ```
+///
+/// A conforming type needs to implement only ``acquireLease(timeout:)``. To accept only the real locks, and use all of
+/// ``Lease`` in the body, write `some Lockable<Lease>` or `any Lockable<Lease>`.
+public protocol Lockable<Grant>: Sendable {
+    /// The lease that a holder receives.
+    associatedtype Grant: LockLease
+
+    /// Waits until the lock is acquired. The caller must release the lease.
+    ///
+    /// - Parameter timeout: The maximum time to wait, or `nil` for no limit.
+    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the timeout elapses, or any other error that prevents
+    ///   acquiring the lock.
+    func acquireLease(timeout: Duration?) async throws -> Grant
+
+    /// Implements `withLock` and `withLockIfAvailable`, which you should call instead of this method.
+    ///
+    /// The default implementation acquires a lease, runs `body` and releases the lease. If the lease is a ``Lease``,
+    /// losing it cancels `body`. The library's locks also support ``DistributedLock/Options/isReentrant`` here.
+    func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R
+}
+
+extension Lockable {
+    /// Acquires a lease, runs `body`, and releases the lease even if `body` throws.
+    public func withLease<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R {
+        let grant = try await acquireLease(timeout: timeout)
+        if let lease = grant as? Lease {
+            return try await lease.run({ _ in try await body(grant) }, isolation: isolation)
+        }
+        do {
+            let result = try await body(grant)
+            await grant.release()
+            return result
+        } catch {
+            await grant.release()
+            throw error
+        }
+    }
+
+    /// Runs `body` while holding the lock. See ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
+    ///
+    /// - Throws: Any error thrown by ``acquireLease(timeout:)`` or by `body`, or ``LockError/lost(_:_:token:)`` if a
+    ///   ``Lease`` is lost before `body` finishes.
+    @_disfavoredOverload
+    public func withLock<R>(
+        timeout: Duration? = nil,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R {
+        try await withLease(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil` without
+    /// running `body`. By default, the call does not wait for other contenders.
+    ///
+    /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting for
+    ///   this lock.
+    @_disfavoredOverload
+    public func withLockIfAvailable<R>(
+        timeout: Duration = .zero,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R? {
+        var isAcquired = false
+        do {
+            return try await withLease(timeout: timeout, isolation: isolation, file: file, line: line) { grant in
+                isAcquired = true
+                return try await body(grant)
+            }
+        } catch {
+            // A timeout that `body` throws belongs to another lock.
+            guard !isAcquired, case LockError.timedOut = error else { throw error }
+            return nil
+        }
+    }
+}
