@@ -62,6 +62,35 @@ extension ZooKeeperClient {
             self.servers = servers
         }
 
+        /// Creates a configuration with the given settings. Each argument that is omitted or `nil` has the default
+        /// value of its property.
+        @_disfavoredOverload
+        public init(
+            servers: String,
+            sessionTimeout: Duration? = nil,
+            requestTimeout: Duration? = nil,
+            connectTimeout: Duration? = nil,
+            clockDrift: Double? = nil,
+            tickTime: Duration? = nil,
+            stopMargin: Duration? = nil,
+            credentials: [Credential] = [],
+            tls: TLS? = nil,
+            sasl: SASL? = nil,
+            logger: Logger? = nil
+        ) {
+            self.init(servers: servers)
+            if let sessionTimeout { self.sessionTimeout = sessionTimeout }
+            if let requestTimeout { self.requestTimeout = requestTimeout }
+            if let connectTimeout { self.connectTimeout = connectTimeout }
+            if let clockDrift { self.clockDrift = clockDrift }
+            self.tickTime = tickTime
+            self.stopMargin = stopMargin
+            self.credentials = credentials
+            self.tls = tls
+            self.sasl = sasl
+            if let logger { self.logger = logger }
+        }
+
         static let sessionTimeouts: ClosedRange<Duration> = .seconds(1) ... .seconds(600)
         /// One day. A longer timeout was probably specified in the wrong unit.
         static let maximumTimeout = Duration.seconds(86_400)

@@ -43,6 +43,20 @@ public struct BatchClaim: Sendable {
 
         /// Creates the default options.
         public init() {}
+
+        /// Creates options with the given values. Each omitted argument has the default value of its property.
+        @_disfavoredOverload
+        public init(
+            label: String? = nil,
+            payload: [UInt8]? = nil,
+            acl: [ACL] = Self().acl,
+            maximumHold: Duration? = nil
+        ) {
+            self.label = label
+            self.payload = payload
+            self.acl = acl
+            self.maximumHold = maximumHold
+        }
     }
 
     /// The path under which the claims are stored.

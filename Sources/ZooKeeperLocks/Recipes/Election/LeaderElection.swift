@@ -38,6 +38,22 @@ public struct LeaderElection: Sendable {
 
         /// Creates the default options.
         public init() {}
+
+        /// Creates options with the given values. Each omitted argument has the default value of its property.
+        @_disfavoredOverload
+        public init(
+            label: String? = nil,
+            data: [UInt8] = Self().data,
+            acl: [ACL] = Self().acl,
+            waitsForConfirmedLease: Bool = Self().waitsForConfirmedLease,
+            maximumTerm: Duration? = nil
+        ) {
+            self.label = label
+            self.data = data
+            self.acl = acl
+            self.waitsForConfirmedLease = waitsForConfirmedLease
+            self.maximumTerm = maximumTerm
+        }
     }
 
     /// The options of this candidate.

@@ -75,6 +75,30 @@ extension DistributedLock {
 
         /// Creates the default options.
         public init() {}
+
+        /// Creates options with the given values. Each omitted argument has the default value of its property.
+        @_disfavoredOverload
+        public init(
+            label: String? = nil,
+            payload: [UInt8]? = nil,
+            acl: [ACL] = Self().acl,
+            waitsForConfirmedLease: Bool = Self().waitsForConfirmedLease,
+            maximumHold: Duration? = nil,
+            isReentrant: Bool = Self().isReentrant,
+            naming: ContenderNaming = Self().naming,
+            release: Release = Self().release,
+            fairness: Fairness = Self().fairness
+        ) {
+            self.label = label
+            self.payload = payload
+            self.acl = acl
+            self.waitsForConfirmedLease = waitsForConfirmedLease
+            self.maximumHold = maximumHold
+            self.isReentrant = isReentrant
+            self.naming = naming
+            self.release = release
+            self.fairness = fairness
+        }
     }
 
     /// Whether ``Lease/release()``, and therefore the end of a `withLock` call, waits until the server has deleted the

@@ -47,6 +47,24 @@ public struct RunOnce: Sendable {
 
         /// Creates the default options.
         public init() {}
+
+        /// Creates options with the given values. Each omitted argument has the default value of its property.
+        @_disfavoredOverload
+        public init(
+            label: String? = nil,
+            acl: [ACL] = Self().acl,
+            timeToLive: Duration? = nil,
+            failure: Failure = Self().failure,
+            waitsForConfirmedLease: Bool = Self().waitsForConfirmedLease,
+            maximumHold: Duration? = nil
+        ) {
+            self.label = label
+            self.acl = acl
+            self.timeToLive = timeToLive
+            self.failure = failure
+            self.waitsForConfirmedLease = waitsForConfirmedLease
+            self.maximumHold = maximumHold
+        }
     }
 
     /// What waiters receive when a computation throws an error.

@@ -1,0 +1,153 @@
+public import ZooKeeper
+
+// See `ZooKeeperClient+StringPaths.swift` for why these overloads are disfavoured and hidden from DocC.
+
+extension ZooKeeperClient {
+    /// Calls `batchClaim(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func batchClaim(_ path: NodePath, options: BatchClaim.Options = .init()) throws(ZooKeeperError) -> BatchClaim
+    {
+        try batchClaim(path.string, options: options)
+    }
+
+    /// Calls `election(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func election(_ path: NodePath, options: LeaderElection.Options = .init()) throws(ZooKeeperError)
+        -> LeaderElection
+    {
+        try election(path.string, options: options)
+    }
+
+    /// Calls `keyedLock(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func keyedLock(_ path: NodePath, options: KeyedLock.Options = .init()) throws(ZooKeeperError) -> KeyedLock {
+        try keyedLock(path.string, options: options)
+    }
+
+    /// Calls `lock(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func lock(_ path: NodePath, options: DistributedLock.Options = .init()) throws(ZooKeeperError)
+        -> DistributedLock
+    {
+        try lock(path.string, options: options)
+    }
+
+    /// Calls `multiLock(_:options:)` with the paths given as `NodePath` values.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func multiLock(_ paths: [NodePath], options: MultiLock.Options = .init()) throws(ZooKeeperError) -> MultiLock
+    {
+        try multiLock(paths.map(\.string), options: options)
+    }
+
+    /// Calls `readWriteLock(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func readWriteLock(_ path: NodePath, options: DistributedReadWriteLock.Options = .init())
+        throws(ZooKeeperError) -> DistributedReadWriteLock
+    {
+        try readWriteLock(path.string, options: options)
+    }
+
+    /// Calls `runOnce(_:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func runOnce(_ path: NodePath, options: RunOnce.Options = .init()) throws(ZooKeeperError) -> RunOnce {
+        try runOnce(path.string, options: options)
+    }
+
+    /// Calls `semaphore(_:permits:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func semaphore(_ path: NodePath, permits: Int, options: DistributedSemaphore.Options = .init())
+        throws(ZooKeeperError) -> DistributedSemaphore
+    {
+        try semaphore(path.string, permits: permits, options: options)
+    }
+
+    /// Calls `stripedLock(_:stripes:options:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func stripedLock(_ path: NodePath, stripes: Int, options: StripedLock.Options = .init())
+        throws(ZooKeeperError) -> StripedLock
+    {
+        try stripedLock(path.string, stripes: stripes, options: options)
+    }
+}
+
+extension BatchClaim {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+}
+
+extension DistributedLock {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+}
+
+extension DistributedReadWriteLock {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+}
+
+extension DistributedSemaphore {
+    /// Calls `init(_:permits:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, permits: Int, client: ZooKeeperClient, options: Options = Options())
+        throws(ZooKeeperError)
+    {
+        try self.init(NodePath(path), permits: permits, client: client, options: options)
+    }
+}
+
+extension KeyedLock {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+
+    /// Calls `key(of:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public static func key(of path: String) throws(ZooKeeperError) -> String? {
+        try key(of: NodePath(path))
+    }
+}
+
+extension LeaderElection {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+}
+
+extension MultiLock {
+    /// Calls `init(_:client:options:)` with the paths given as strings.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ paths: [String], client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(paths.map { path throws(ZooKeeperError) in try NodePath(path) }, client: client, options: options)
+    }
+}
+
+extension RunOnce {
+    /// Calls `init(_:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
+        try self.init(NodePath(path), client: client, options: options)
+    }
+}
+
+extension StripedLock {
+    /// Calls `init(_:stripes:client:options:)` with the path given as a string.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public init(_ path: String, stripes: Int, client: ZooKeeperClient, options: Options = Options())
+        throws(ZooKeeperError)
+    {
+        try self.init(NodePath(path), stripes: stripes, client: client, options: options)
+    }
+}

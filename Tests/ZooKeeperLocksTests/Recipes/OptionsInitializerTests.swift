@@ -1,0 +1,20 @@
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+
+@Suite struct OptionsInitializerTests {
+    @Test func argumentsSetTheirPropertiesAndOthersKeepTheirDefaults() {
+        let lock = DistributedLock.Options(label: "a", naming: .kazoo, release: .background)
+        #expect(lock.label == "a" && lock.naming == .kazoo && lock.release == .background)
+        #expect(lock.acl == [.open] && lock.fairness == .strict && !lock.waitsForConfirmedLease)
+        let election = LeaderElection.Options(data: [1])
+        #expect(election.data == [1] && election.waitsForConfirmedLease)
+        let once = RunOnce.Options(timeToLive: .seconds(5))
+        #expect(once.timeToLive == .seconds(5) && once.failure == .retry)
+        let claim = BatchClaim.Options(payload: [2])
+        #expect(claim.payload == [2] && claim.acl == [.open])
+        let configuration = ZooKeeperClient.Configuration(servers: "zk:2181", requestTimeout: .seconds(3))
+        #expect(configuration.requestTimeout == .seconds(3))
+        #expect(configuration.sessionTimeout == .seconds(12))
+    }
+}
