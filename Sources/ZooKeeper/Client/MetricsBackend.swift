@@ -18,6 +18,37 @@ package final class MetricsBackend: Sendable {
         package func decrement() { meter.withLock { $0.decrement() } }
     }
 
+    /// A meter that reads 1 while at least one of its users has raised it, and 0 otherwise.
+    package final class Flag: Sendable {
+        private struct State {
+            let meter: Meter
+            var raisedBy: Set<UInt64> = []
+            var lastUser: UInt64 = 0
+        }
+
+        private let state: Locked<State>
+
+        fileprivate init(_ meter: Meter) {
+            meter.set(0)
+            state = Locked(State(meter: meter))
+        }
+
+        /// Raises the flag, and returns a function that withdraws this call. Calling that function again has no effect.
+        package func raise() -> @Sendable () -> Void {
+            let user = state.withLock { state in
+                state.lastUser += 1
+                state.raisedBy.insert(state.lastUser)
+                state.meter.set(1)
+                return state.lastUser
+            }
+            return { [self] in
+                state.withLock { state in
+                    if state.raisedBy.remove(user) != nil, state.raisedBy.isEmpty { state.meter.set(0) }
+                }
+            }
+        }
+    }
+
     /// Identifies a factory. A factory need not be a class or `Equatable`, so its raw bytes are compared instead. These
     /// are the address of a class instance or the stored properties of a struct.
     private struct Identity: Hashable {
@@ -39,6 +70,7 @@ package final class MetricsBackend: Sendable {
 
     package let factory: any MetricsFactory
     private let gauges = Locked<[String: Gauge]>([:])
+    private let flags = Locked<[String: [NodePath: Flag]]>([:])
 
     private init(_ factory: any MetricsFactory) { self.factory = factory }
 
@@ -61,6 +93,16 @@ package final class MetricsBackend: Sendable {
             let gauge = gauges[label] ?? Gauge(Meter(label: label, factory: factory))
             gauges[label] = gauge
             return gauge
+        }
+    }
+
+    /// Returns the flag that has `path` as a dimension. A new flag reports 0.
+    package func flag(_ label: String, path: NodePath) -> Flag {
+        flags.withLock { flags in
+            if let flag = flags[label]?[path] { return flag }
+            let flag = Flag(Meter(label: label, dimensions: [("path", path.string)], factory: factory))
+            flags[label, default: [:]][path] = flag
+            return flag
         }
     }
 }

@@ -33,6 +33,11 @@ final class LockMetrics: Sendable {
         }
     }
 
+    /// Returns the gauge of one election. Elections are few and long-lived, so their path is a dimension.
+    fileprivate func isLeader(of path: NodePath) -> MetricsBackend.Flag {
+        backend.flag("zookeeper.election.leader", path: path)
+    }
+
     fileprivate func wait(_ outcome: ObservedWait.Outcome) -> Timer {
         waits[ObservedWait.Outcome.allCases.firstIndex(of: outcome) ?? 0]
     }
@@ -136,6 +141,27 @@ struct ObservedHold: Sendable {
         metrics.held.decrement()
         if isLost { metrics.lost.increment() }
         metrics.holds.recordNanoseconds((Uptime.now - start).nanoseconds)
+        #endif
+    }
+}
+
+/// Reports whether a candidate is the leader. The gauge exists from the moment that the candidate joins the election.
+struct ObservedCandidacy {
+    #if MetricsSupport
+    private let isLeader: MetricsBackend.Flag?
+    #endif
+
+    init(_ lockQueue: LockQueue) {
+        #if MetricsSupport
+        isLeader = lockQueue.metrics?.isLeader(of: lockQueue.path)
+        #endif
+    }
+
+    func elected(with lease: Lease) {
+        #if MetricsSupport
+        guard let lower = isLeader?.raise() else { return }
+        _ = lease.holder.onLoss { _ in lower() }
+        lease.holder.onRelease(lower)
         #endif
     }
 }

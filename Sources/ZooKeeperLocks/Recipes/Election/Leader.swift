@@ -131,7 +131,8 @@ extension LeaderElection {
     /// element is delivered without waiting for a change, and is `nil` if there is no leader.
     ///
     /// The reported leader is the candidate at the head of the queue, which may not yet have been notified that it is
-    /// the leader.
+    /// the leader. While the client is disconnected, the sequence yields nothing. Use ``leaderViews`` to be notified
+    /// that the last element may be stale.
     public var leaders: Leaders { Leaders(client: client, path: path) }
 
     /// Returns the current leader, or `nil` if there is none.

@@ -120,7 +120,9 @@ public struct LeaderElection: Sendable {
     public func campaign(
         timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease {
+        let candidacy = ObservedCandidacy(lock.queue)
         let lease = try await lock.acquire(timeout: timeout, file: file, line: line)
+        candidacy.elected(with: lease)
         logTerm(of: lease)
         return lease
     }

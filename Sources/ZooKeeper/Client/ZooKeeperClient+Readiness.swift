@@ -1,0 +1,41 @@
+extension ZooKeeperClient {
+    /// Verifies that a quorum of the ensemble is reachable now, for example in a service's readiness probe.
+    ///
+    /// ``state`` stays `connected` for up to 2/3 of the session timeout after the servers stop responding, and a server
+    /// can respond to reads and to ``sync(_:)`` without a quorum. This method instead sends a transaction that a quorum
+    /// must commit. The transaction only checks that the root or chroot exists, so it changes no znode and needs no
+    /// permission. If the client is disconnected, the call waits for it to reconnect.
+    ///
+    /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
+    ///   ``Configuration/requestTimeout``.
+    /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if no quorum responds in time, `invalidTimeout` if
+    ///   `timeout` is not positive, `chrootMissing` if the chroot has been deleted, or one of the errors common to all
+    ///   requests.
+    public func checkReadiness(timeout: Duration = .seconds(2)) async throws(ZooKeeperError) {
+        let operation = "check readiness"
+        guard timeout > .zero else {
+            throw ZooKeeperError(
+                .invalidTimeout, operation: operation, detail: "timeout must be positive, but is \(timeout)")
+        }
+        let limit = min(timeout, configuration.requestTimeout)
+        do throws(ZooKeeperError) {
+            _ = try await Self.withDeadline(.now + limit) { () async throws(ZooKeeperError) in
+                try await perform(.commit([.check(.root, version: nil)]), mayRepeat: true)
+            }
+        } catch {
+            // The leader proposes a transaction even if one of its operations fails, and the client receives that
+            // failure only after a quorum has committed it. A check that an ACL denies is therefore a quorum write too.
+            if error.code == .notAuthorized, error.failedOperation != nil { return }
+            if error.code == .noNode {
+                throw ZooKeeperError(
+                    .chrootMissing, operation: operation,
+                    detail: "the chroot has been deleted; create it again with ZooKeeperClient.createRoot")
+            }
+            let timedOut =
+                "no quorum responded within \(limit), and the client's state is '\(state)'; check that a majority of "
+                + "the servers is running and reachable"
+            throw ZooKeeperError(
+                error.code, operation: operation, detail: error.code == .requestTimedOut ? timedOut : error.detail)
+        }
+    }
+}
