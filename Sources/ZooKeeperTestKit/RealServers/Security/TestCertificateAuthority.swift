@@ -5,8 +5,9 @@ public import ZooKeeper
 /// A certificate authority for tests, which issues certificates with EC keys by running the `openssl` command.
 ///
 /// ```swift
+/// let authority = try await TestCertificateAuthority(in: server.directory)
 /// let alice = try await authority.issueClientCertificate(subject: "CN=alice,O=Shop")
-/// configuration.tls = authority.tls(presenting: alice)
+/// let configuration = ZooKeeperClient.Configuration(servers: "zk1:2281", tls: authority.tls(presenting: alice))
 /// ```
 ///
 /// Each TLS server has an ``TestServer/authority``. All methods may be called from any task.
