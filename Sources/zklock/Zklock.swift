@@ -27,14 +27,15 @@ struct Zklock: ParsableCommand {
         version: "zklock 0.3.0-dev",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
-            WaitCommand.self, RevokeCommand.self, BreakCommand.self, ChangeCommand.self, CreateRootCommand.self,
-            DoctorCommand.self, BenchCommand.self,
+            WaitCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self, ChangeCommand.self,
+            CreateRootCommand.self, DoctorCommand.self, BenchCommand.self,
         ]
     )
 
     static func main() {
         StandardDescriptors.reserveClosed()
         _ = RawArguments.originalMask
+        HeldByEnclosingProcess.set(NestedLock.all.map(\.node))
         do {
             try start(command(for: RawArguments.argumentsToParse(Array(CommandLine.arguments.dropFirst()))))
         } catch {

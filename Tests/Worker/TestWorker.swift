@@ -9,6 +9,7 @@ import ZooKeeper
 ///     test-worker claim   SERVERS FILE SESSION-TIMEOUT-MS NUMBER WORKERS ITEMS BATCH MS-PER-ITEM PAUSE-AFTER
 ///     test-worker once    SERVERS FILE SESSION-TIMEOUT-MS COMPUTATION-MS START-MS
 ///     test-worker job     SERVERS FILE SESSION-TIMEOUT-MS PERIOD-MS CLOCK-OFFSET-MS CRASH-EVERY
+///     test-worker nested  SERVERS FILE SESSION-TIMEOUT-MS OUTER-KEY INNER-KEY
 ///
 /// `FILE` is the log that all processes of a test write to. `END-MS` and `START-MS` are instants on the clock shared by
 /// all processes on the machine; see ``ThisProcess/bootTime``.
@@ -16,6 +17,7 @@ import ZooKeeper
     private static let kinds: [String: any Work.Type] = [
         "permits": PermitWork.self, "turns": TurnWork.self, "claim": ClaimingWork.self, "once": OnceWork.self,
         "job": ScheduledWork.self,
+        "nested": NestedWork.self,
     ]
 
     static func main() async throws {

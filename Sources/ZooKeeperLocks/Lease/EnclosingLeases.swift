@@ -28,6 +28,13 @@ struct EnclosingLeases {
         return result
     }
 
+    /// Returns the znodes, of any client, that cannot be released before the current task ends, outermost first.
+    static func nodesAwaitingCurrentTask(in bodies: [RunningBody.Enclosing]) -> [NodePath] {
+        bodies.filter(\.awaitsCurrentTask).compactMap(\.body.lease)
+            .filter { !$0.isLockReleased && $0.currentLoss() == nil }
+            .flatMap(\.contender.nodes)
+    }
+
     /// Returns the leases that cover `path`, innermost last.
     func leases(on path: NodePath) -> [Lease] {
         entries.map(\.lease).filter { $0.contender.driver.paths.contains(path) }

@@ -44,6 +44,13 @@ extension Owner {
             : current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
     }
 
+    /// Returns the data that a contender writes into its znode if its task already holds `nodes`.
+    static func record(_ configuration: QueueConfiguration, holding nodes: [NodePath]) -> [UInt8] {
+        var owner = current(label: configuration.label, payload: configuration.payload)
+        owner.holding = nodes
+        return owner.data
+    }
+
     private static func tail(_ label: String?, _ takesTurns: Bool, _ pid: Int32) -> [UInt8] {
         var owner = current(label: label, takesTurns: takesTurns)
         owner.entered = 0

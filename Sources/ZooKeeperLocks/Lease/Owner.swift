@@ -1,4 +1,4 @@
-import ZooKeeper
+public import ZooKeeper
 
 #if canImport(FoundationEssentials)
 import FoundationEssentials
@@ -30,6 +30,10 @@ public struct Owner: Hashable, Sendable, Codable {
     /// Whether the tasks of the process share this contender and take turns
     /// (``DistributedLock/Fairness/perProcess(maxConsecutive:linger:)``). `nil` if they do not.
     public var takesTurns: Bool?
+    /// The znodes of the locks that the contender's task, or an enclosing `zklock run`, held when it requested this
+    /// lock, outermost first. Each path is relative to the chroot of the client that held it. `nil` if there were none.
+    /// See <doc:Deadlocks> for the locks that are listed.
+    public var holding: [NodePath]?
 
     /// Creates a record, for tests.
     public init(
@@ -94,7 +98,7 @@ public struct Owner: Hashable, Sendable, Codable {
 
 extension Owner {
     private enum CodingKeys: String, CodingKey {
-        case host, pid, label, entered, payload, revocation, takesTurns
+        case host, pid, label, entered, payload, revocation, takesTurns, holding
     }
 
     public init(from decoder: any Decoder) throws {
@@ -107,6 +111,8 @@ extension Owner {
         payload = try container.decodeIfPresent(Data.self, forKey: .payload).map { [UInt8]($0) }
         revocation = try container.decodeIfPresent(RevocationRequest.self, forKey: .revocation)
         takesTurns = try container.decodeIfPresent(Bool.self, forKey: .takesTurns)
+        // The list is only a diagnostic aid, so a malformed one does not invalidate the record.
+        holding = (try? container.decodeIfPresent([String].self, forKey: .holding))?.compactMap { try? NodePath($0) }
     }
 
     public func encode(to encoder: any Encoder) throws {
@@ -118,6 +124,7 @@ extension Owner {
         try container.encodeIfPresent(payload.map { Data($0) }, forKey: .payload)
         try container.encodeIfPresent(revocation, forKey: .revocation)
         try container.encodeIfPresent(takesTurns, forKey: .takesTurns)
+        try container.encodeIfPresent(holding?.map(\.string), forKey: .holding)
     }
 }
 

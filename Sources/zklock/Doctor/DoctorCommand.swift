@@ -18,6 +18,9 @@ struct DoctorCommand: AsyncParsableCommand {
             command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
             unknown.
 
+            It searches up to \(DeadlockCheck.maximumZnodes) znodes under the path, or under / if no path is given, and \
+            warns about each deadlock. `zklock deadlocks` has no such limit.
+
             With TLS, it also reports when the servers' and the client's certificates expire, and warns if less than \
             30 days remain.
 
@@ -45,6 +48,9 @@ struct DoctorCommand: AsyncParsableCommand {
             await checkSession(client, requested: configuration.sessionTimeout, check, &findings)
             await checkLock(client, &findings)
             await checkContainers(client, &findings)
+            for finding in await DeadlockCheck.findings(under: path ?? .root, client, connection) {
+                findings.add(finding)
+            }
             await client.close()
         } catch {
             findings.failure("no connection: \(error)", Remedy.text(for: error) ?? Remedy.noConnection)

@@ -80,7 +80,7 @@ final class LockQueue: Sendable {
         _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) -> Contender {
         let onlyIfAvailable = plan.timeout == .zero
-        let driver = QueueDriver(self, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
+        let driver = QueueDriver(self, onlyIfAvailable: onlyIfAvailable, nested: plan.nested, onPosition: onPosition)
         return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 

@@ -77,7 +77,13 @@ extension MultiLockDriver {
         let queueRequest = MultiLockMachine.MultiQueueRequest.create(uuid: uuid)
         var contents = nodeContents
         contents.record = Owner.record(configuration)
-        let request = queueRequest.request(on: paths, lockQueue.policy, contents)
+        var request = queueRequest.request(on: paths, lockQueue.policy, contents)
+        if let nested {
+            // Every znode gets a copy of the record. Omit the list if it would make the transaction too large.
+            contents.record = Owner.record(configuration, holding: nested.holding)
+            let larger = queueRequest.request(on: paths, lockQueue.policy, contents)
+            if larger.validationError == nil { request = larger }
+        }
         joinKeys(entry)
         let writes = entry.session.services.writes
         for path in paths { writes.flush(path, in: entry.session) }

@@ -16,16 +16,19 @@ final class MultiLockDriver: MachineDriver {
     let lockQueue: LockQueue
     let paths: [NodePath]
     let stripes: (path: NodePath, layout: StripeLayout)?
+    /// Set if the contender's task holds other locks.
+    let nested: NestedWait?
     private let onPosition: (@Sendable (QueuePosition) -> Void)?
     private let core: Locked<DriverCore<MultiLockDriver>>
 
     init(
         _ lockQueue: LockQueue, _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?,
-        onlyIfAvailable: Bool, onPosition: (@Sendable (QueuePosition) -> Void)?
+        onlyIfAvailable: Bool, nested: NestedWait? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
         self.lockQueue = lockQueue
         self.paths = paths
         self.stripes = stripes
+        self.nested = nested
         self.onPosition = onPosition
         let machine = MultiLockMachine(
             count: paths.count, onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, layout: stripes?.layout)

@@ -20,15 +20,18 @@ final class QueueDriver: MachineDriver {
     let lockQueue: LockQueue
     /// Whether the tasks of the process share the contender.
     let takesTurns: Bool
+    /// Set if the contender's task holds other locks.
+    let nested: NestedWait?
     private let onPosition: (@Sendable (QueuePosition) -> Void)?
     private let core: Locked<DriverCore<QueueDriver>>
 
     init(
-        _ lockQueue: LockQueue, onlyIfAvailable: Bool, takesTurns: Bool = false,
+        _ lockQueue: LockQueue, onlyIfAvailable: Bool, takesTurns: Bool = false, nested: NestedWait? = nil,
         onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
         self.lockQueue = lockQueue
         self.takesTurns = takesTurns
+        self.nested = nested
         self.onPosition = onPosition
         let machine = QueueMachine(
             onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy,

@@ -22,6 +22,8 @@ struct WaitPlan: Sendable {
     /// Whether a graceful shutdown of the caller's service ends the wait.
     let endsWithService: Bool
     private var obstacle: Obstacle?
+    /// Set if the caller holds other locks while it waits.
+    private(set) var nested: NestedWait?
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
@@ -45,7 +47,7 @@ struct WaitPlan: Sendable {
             (self.timeout, obstacle) = (.zero, .shutdown)
             return
         }
-        guard !bodies.isEmpty, !Task.isCancelled else { return }
+        guard !bodies.isEmpty || HeldByEnclosingProcess.isSet, !Task.isCancelled else { return }
         let held = EnclosingLeases(of: lockQueue.client, in: bodies)
         let requested = paths ?? [lockQueue.path]
         if let conflict = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested) {
@@ -60,10 +62,16 @@ struct WaitPlan: Sendable {
             }
             obstacle = .parentBodyLease(timer)
         }
+        // A shared contender outlives the wait of any one task, so its record cannot say what that task holds.
+        guard paths != nil || lockQueue.configuration.turns == nil else { return }
+        nested = NestedWait(
+            for: requested, on: lockQueue.client,
+            holding: HeldByEnclosingProcess.nodes + EnclosingLeases.nodesAwaitingCurrentTask(in: bodies))
     }
 
     /// Must be called when the wait has ended.
     func end() {
+        nested?.end()
         if case .parentBodyLease(let timer) = obstacle { TimerThread.shared.cancel(timer) }
     }
 

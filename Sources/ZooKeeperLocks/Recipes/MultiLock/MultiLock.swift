@@ -132,7 +132,8 @@ public struct MultiLock: Sendable {
     private func contender(_ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?) -> Contender {
         let onlyIfAvailable = plan.timeout == .zero
         let driver = MultiLockDriver(
-            queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, onPosition: onPosition)
+            queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, nested: plan.nested,
+            onPosition: onPosition)
         return Contender(queue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 

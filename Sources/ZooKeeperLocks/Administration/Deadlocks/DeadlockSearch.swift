@@ -1,0 +1,150 @@
+import ZooKeeper
+
+/// Reads the queues that ``WaitForGraph`` needs, and confirms its result with a second read.
+struct DeadlockSearch {
+    /// The maximum number of paths to list concurrently.
+    private static let maximumConcurrentListings = 64
+    /// The maximum number of znodes that the check of a single wait reads before the confirmation.
+    private static let maximumZnodesForOneWait = 1000
+
+    private let client: ZooKeeperClient
+    /// The number of znodes that may still be read, or `nil` if there is no limit.
+    private var budget: Int?
+    /// The queues with at least two contenders. No contender waits in any other queue.
+    private var queues: [QueueSnapshot] = []
+    private var report = DeadlockReport()
+
+    private init(_ client: ZooKeeperClient, limit: Int?) {
+        self.client = client
+        budget = limit
+    }
+
+    /// Searches the subtree at `root`, reading at most `limit` znodes before the confirmation.
+    static func report(
+        under root: NodePath, limit: Int?, _ client: ZooKeeperClient
+    ) async throws(ZooKeeperError) -> DeadlockReport {
+        var search = DeadlockSearch(client, limit: limit)
+        var level = [root]
+        while !level.isEmpty { level = try await search.read(level, requiring: root) }
+        for queue in search.queues {
+            if try await search.hasUnreadableWaiter(queue) { search.report.unreadable.append(queue.path) }
+        }
+        search.report.unreadable.sort { $0.string < $1.string }
+        search.report.deadlocks = try await search.confirmedDeadlocks()
+        return search.report
+    }
+
+    /// Searches for the deadlocks of a task that holds `nodes` and waits for the locks at `awaited`.
+    ///
+    /// A record lists what a waiter holds, and not what a holder waits for. The search therefore follows a cycle
+    /// backwards: from the task's locks to their waiters, and then to the locks that those waiters hold.
+    static func deadlocks(
+        following nodes: [NodePath], awaited: [NodePath], _ client: ZooKeeperClient
+    ) async throws(ZooKeeperError) -> [Deadlock] {
+        var search = DeadlockSearch(client, limit: maximumZnodesForOneWait)
+        var seen: Set<NodePath> = []
+        var paths = nodes.compactMap(\.parent)
+        while true {
+            let level = paths.filter { seen.insert($0).inserted }
+            guard !level.isEmpty else { return try await search.confirmedDeadlocks() }
+            let known = search.queues.count
+            _ = try await search.read(level)
+            let held = search.queues[known...].flatMap(\.entries).flatMap { $0.owner?.holding ?? [] }
+            // In the usual case, no contender waits for the task's locks, and the search ends here.
+            paths = search.queues.isEmpty ? [] : held.compactMap(\.parent) + awaited
+        }
+    }
+
+    private func confirmedDeadlocks() async throws(ZooKeeperError) -> [Deadlock] {
+        guard !WaitForGraph.deadlocks(in: queues).isEmpty else { return [] }
+        var second = DeadlockSearch(client, limit: nil)
+        _ = try await second.read(queues.map(\.path))
+        return WaitForGraph.deadlocks(in: queues, confirmedBy: second.queues)
+    }
+
+    /// Reads the queues at `paths`, and returns their children that are not contenders.
+    ///
+    /// - Parameter required: A path for which a missing permission is an error.
+    private mutating func read(
+        _ paths: [NodePath], requiring required: NodePath? = nil
+    ) async throws(ZooKeeperError) -> [NodePath] {
+        var beneath: [NodePath] = []
+        var remaining = paths[...]
+        while !remaining.isEmpty {
+            let batch = remaining.prefix(min(Self.maximumConcurrentListings, budget ?? .max))
+            guard spend(max(1, batch.count)) else { return [] }
+            remaining = remaining.dropFirst(batch.count)
+            for listing in await Self.list(batch, limit: budget, client) {
+                do throws(ZooKeeperError) {
+                    beneath += try await read(listing)
+                } catch {
+                    if error.code == .noNode { continue }
+                    guard error.code == .notAuthorized, listing.path != required else { throw error }
+                    report.unreadable.append(listing.path)
+                }
+            }
+        }
+        return beneath
+    }
+
+    private mutating func read(_ listing: Listing) async throws(ZooKeeperError) -> [NodePath] {
+        guard let children = try listing.children.get() else {
+            report.reachedLimit = true
+            return []
+        }
+        let names = QueueNames(children)
+        if names.contenders.count > 1, spend(names.contenders.count) {
+            var reader = QueueReader(client, listing.path)
+            queues.append(try await reader.read(children))
+        }
+        // Skip ZooKeeper's own system znodes.
+        return names.others.filter { listing.path != .root || $0 != "zookeeper" }
+            .map { listing.path.appending(unchecked: $0) }
+    }
+
+    /// Returns whether `count` more znodes may be read, and if so, deducts them from the budget.
+    private mutating func spend(_ count: Int) -> Bool {
+        guard let available = budget else { return true }
+        if count <= available { budget = available - count } else { report.reachedLimit = true }
+        return count <= available
+    }
+
+    private func hasUnreadableWaiter(_ queue: QueueSnapshot) async throws(ZooKeeperError) -> Bool {
+        // An entry does not show whether its data was empty or unreadable, so read such znodes again.
+        for entry in queue.waiting where entry.owner == nil && entry.identifier == nil {
+            do throws(ZooKeeperError) {
+                _ = try await client.get(entry.node)
+            } catch {
+                if error.code == .notAuthorized { return true }
+                guard error.code == .noNode else { throw error }
+            }
+        }
+        return false
+    }
+
+    // This is a struct because, in Swift 6.3.1 release builds, a task group of tuples that contain such a `Result`
+    // returns nothing or corrupt values.
+    private struct Listing: Sendable {
+        var path: NodePath
+        /// `nil` if the path has more children than the limit.
+        var children: Result<[String]?, ZooKeeperError>
+    }
+
+    private static func list(_ paths: ArraySlice<NodePath>, limit: Int?, _ client: ZooKeeperClient) async -> [Listing] {
+        await withTaskGroup(of: Listing.self) { group in
+            for path in paths { group.addTask { await list(path, limit: limit, client) } }
+            return await group.reduce(into: []) { $0.append($1) }
+        }
+    }
+
+    private static func list(_ path: NodePath, limit: Int?, _ client: ZooKeeperClient) async -> Listing {
+        do throws(ZooKeeperError) {
+            if let limit, let stat = try await client.exists(path), stat.numChildren > limit {
+                return Listing(path: path, children: .success(nil))
+            }
+            return Listing(path: path, children: .success(try await client.children(path)))
+        } catch {
+            return Listing(path: path, children: .failure(error))
+        }
+    }
+}
