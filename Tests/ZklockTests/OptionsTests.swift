@@ -33,6 +33,15 @@ import ZooKeeper
             (["run", "--recognize", "flock", "/x", "--", "ls"], "kazoo"), (["elect", "/x"], "command"),
             (["elect", "--try", "/x", "--", "ls"], "--try"),
             (["elect", "--kill-after", "5s", "--session-timeout", "20s", "/x", "--", "ls"], "a fifth"),
+            (["run", "--once-per", "0", "/x", "--", "ls"], "at least 1s"),
+            (["run", "--once-per", "1.5s", "/x", "--", "ls"], "whole number"),
+            (["run", "--once-per", "1h", "--permits", "2", "/x", "--", "ls"], "remove --permits"),
+            (["run", "--once-per", "1h", "--hold-for", "1m", "/x", "--", "ls"], "remove --hold-for"),
+            (["run", "--max-hold", "0", "/x", "--", "ls"], "greater than 0"),
+            (["run", "--max-hold", "1s", "--hold-for", "2s", "/x", "--", "ls"], "at most --max-hold"),
+            (["run", "--also", "/", "/x", "--", "ls"], "cannot be a lock"),
+            (["run", "--also", "y", "/x", "--", "ls"], "'y' is not a valid"),
+            (["run", "--also", "/y", "--permits", "2", "/x", "--", "ls"], "only exclusive"),
             (["break", "/x"], "--token"), (["ls", "x"], "'x' is not a valid"),
         ] as [([String], String)])
     func invalidArgumentsProduceAUsageError(arguments: [String], text: String) {

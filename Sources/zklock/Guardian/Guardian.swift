@@ -171,9 +171,10 @@ struct Guardian {
         (stopSignal, waitsForAll) = (start.stopSignal, start.waitsForAll)
         setenv("ZKLOCK_PATH", start.path, 1)
         // This evaluates `NestedLock.all` while the environment still has the values set by the enclosing zklock.
-        setenv(NestedLock.variable, NestedLock.nodes(and: start.node), 1)
+        setenv(NestedLock.variable, NestedLock.nodes(and: start.otherNodes + [start.node]), 1)
         setenv("ZKLOCK_NODE", start.node, 1)
         setenv("ZKLOCK_TOKEN", start.token, 1)
+        if let periodStart = start.periodStart { setenv("ZKLOCK_PERIOD_START", "\(periodStart)", 1) }
         let foreground = start.takesTerminal && terminal?.isJobInForeground == true ? terminal?.descriptor : nil
         let process = ChildProcess(
             arguments: command, mask: originalMask, terminal: foreground)

@@ -13,7 +13,7 @@ enum GuardianRequest: Hashable, Sendable {
     case signal(Int32)
     /// Resume the command after a suspension.
     case resume
-    /// The lock was lost, so stop all processes.
+    /// The lock was lost or `--max-hold` has elapsed, so stop all processes.
     case stop
     /// The leadership was revoked. Send the stop signal to the command and, once it has exited, stop its remaining
     /// processes.
@@ -37,17 +37,21 @@ enum GuardianRequest: Hashable, Sendable {
         var waitsForAll = false
         /// Whether zklock needs ``GuardianReport/terminalSignal(_:)`` reports.
         var reportsTerminalSignals = false
+        /// The start of the `--once-per` period, in seconds since 1970.
+        var periodStart: Int64?
+        /// The znodes of the locks that `--also` specifies.
+        var otherNodes: [String] = []
     }
 
     var text: String {
         switch self {
         case .start(let start):
             // No field can contain a line break, because ZooKeeper paths cannot contain control characters.
-            [
+            ([
                 "start", start.path, start.node, start.token, "\(start.deadline)", "\(start.killAfter)",
                 "\(start.margin)", "\(start.takesTerminal)", "\(start.stopSignal)", "\(start.waitsForAll)",
-                "\(start.reportsTerminalSignals)",
-            ].joined(separator: "\n")
+                "\(start.reportsTerminalSignals)", start.periodStart?.description ?? "",
+            ] + start.otherNodes).joined(separator: "\n")
         case .extend(let deadline): "extend\n\(deadline)"
         case .signal(let number): "signal\n\(number)"
         case .ready: "ready"
@@ -60,7 +64,7 @@ enum GuardianRequest: Hashable, Sendable {
     init?(text: String) {
         let fields = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         switch (fields.first, fields.count) {
-        case ("start", 11):
+        case ("start", 12...):
             guard let deadline = Int64(fields[4]), let killAfter = Int64(fields[5]), let margin = Int64(fields[6]),
                 let takesTerminal = Bool(fields[7]), let stopSignal = Int32(fields[8]),
                 let waitsForAll = Bool(fields[9]), let reportsTypedSignals = Bool(fields[10])
@@ -69,7 +73,8 @@ enum GuardianRequest: Hashable, Sendable {
                 Start(
                     path: fields[1], node: fields[2], token: fields[3], deadline: deadline, killAfter: killAfter,
                     margin: margin, takesTerminal: takesTerminal, stopSignal: stopSignal, waitsForAll: waitsForAll,
-                    reportsTerminalSignals: reportsTypedSignals))
+                    reportsTerminalSignals: reportsTypedSignals, periodStart: Int64(fields[11]),
+                    otherNodes: Array(fields[12...])))
         case ("extend", 2):
             guard let deadline = Int64(fields[1]) else { return nil }
             self = .extend(deadline)
@@ -108,8 +113,8 @@ enum GuardianReport: Hashable, Sendable {
     /// The command has exited. This is the last report for that command.
     ///
     /// `status` is the raw status from `waitpid`. `stopped` is set if the command was stopped because the lock was
-    /// lost. `left` is the number of processes that could not be killed. `hadTerminal` is set if the command was the
-    /// terminal's foreground group, and so was the only recipient of keyboard signals.
+    /// lost or `--max-hold` elapsed. `left` is the number of processes that could not be killed. `hadTerminal` is set
+    /// if the command was the terminal's foreground group, and so was the only recipient of keyboard signals.
     case ended(status: Int32, stopped: Bool, left: Int, hadTerminal: Bool = false)
 
     var text: String {

@@ -33,7 +33,8 @@ struct MessageSocket: Sendable {
     ///
     /// - Returns: The message, or `nil` if the other end is closed.
     func receive() -> String? {
-        // A ZooKeeper path is at most 4096 bytes long, and the largest message contains two paths.
+        // A ZooKeeper path is at most 4096 bytes long, and the largest message contains two paths. It also has the
+        // znodes for `--also`, whose total size `RunCommand` limits.
         var buffer = [UInt8](repeating: 0, count: 32_768)
         while true {
             let count = recv(descriptor, &buffer, buffer.count, 0)

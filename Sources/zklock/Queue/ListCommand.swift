@@ -12,6 +12,9 @@ struct ListCommand: AsyncParsableCommand {
             If the path itself has contenders, shows its queue in order. Otherwise, lists all held locks under the \
             path. This reads every znode in the subtree, so pass the closest common parent of your locks.
 
+            After the locks, shows the last run of each scheduled job (`zklock run --once-per`), even if its lock is \
+            free. With --json, jobs are listed only if you pass --jobs.
+
             If a lock's name is an escaped key of a keyed lock, such as user%3A42, the key is shown as well.
 
             Paths that you have no permission to read are reported on standard error. If there are such paths and no \
@@ -21,6 +24,7 @@ struct ListCommand: AsyncParsableCommand {
               zklock ls
               zklock ls /locks/deploy
               zklock ls /locks --json
+              zklock ls /jobs --jobs --json
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -28,28 +32,51 @@ struct ListCommand: AsyncParsableCommand {
     @Flag(help: "Print one line of JSON for each contender, or for each lock.")
     var json = false
 
+    @Flag(name: .customLong("jobs"), help: "List only the scheduled jobs at or under the path, with their last runs.")
+    var onlyJobs = false
+
     @Argument(help: "A lock path, or a path to search for locks (default: /).", transform: ConnectionOptions.path)
     var path: NodePath = .root
 
     func run() async throws {
-        let progress = ProgressLine()
-        let (queue, search) = try await ZooKeeperClient.with(try connection.configuration()) { client in
-            let queue = try await client.queue(of: path)
-            guard queue.entries.isEmpty else { return (queue, LockSearchResult()) }
-            defer { progress.clear() }
-            let search = try await client.searchLocks(beneath: path) { [path] count in
-                progress.update("\(path): \(count) znodes scanned")
-            }
-            return (queue, search)
+        var (queue, search, jobs) = try await ZooKeeperClient.with(try connection.configuration()) {
+            try await read($0)
         }
-        if search.locks.isEmpty, !search.denied.isEmpty {
+        if jobs.contains(where: { $0.path == path }) { queue.others.removeAll { $0 == QueueSnapshot.jobRecordName } }
+        let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
+        if !onlyJobs, !isUndetermined { show(queue, search.locks) }
+        if !jobs.isEmpty {
+            let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
+            Zklock.writeOutput(
+                json
+                    ? jobs.map { JobText.line($0).text + "\n" }.joined()
+                    : (followsTable ? "\n" : "") + JobText.table(jobs))
+        }
+        if isUndetermined {
             throw ZklockError(
-                "cannot determine whether a lock is held under \(path): \(Self.permissionMessage(search.denied))")
+                "cannot determine whether \(onlyJobs ? "a job has run" : "a lock is held") under \(path): "
+                    + Self.permissionMessage(search.denied))
         }
-        show(queue, search.locks)
+        if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("no jobs have run at or under \(path)") }
         if !search.denied.isEmpty {
             Zklock.printMessage("the list may be incomplete: \(Self.permissionMessage(search.denied))")
         }
+    }
+
+    private func read(_ client: ZooKeeperClient) async throws -> (QueueSnapshot, LockSearchResult, [JobSummary]) {
+        let queue = try await client.queue(of: path)
+        var search = LockSearchResult()
+        if queue.entries.isEmpty || onlyJobs {
+            let progress = ProgressLine()
+            defer { progress.clear() }
+            search = try await client.searchLocks(beneath: path) { [path] count in
+                progress.update("\(path): \(count) znodes scanned")
+            }
+        } else if queue.others.contains(QueueSnapshot.jobRecordName) {
+            search.possibleJobs = [path]
+        }
+        // Scripts treat every line of plain `--json` as a contender or a held lock.
+        return (queue, search, json && !onlyJobs ? [] : try await client.jobs(at: search.possibleJobs))
     }
 
     private func show(_ queue: QueueSnapshot, _ locks: [LockSummary]) {

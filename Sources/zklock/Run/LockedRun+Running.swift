@@ -10,7 +10,7 @@ extension LockedRun {
     /// Longer than the three seconds for which the guardian retries processes that it cannot kill.
     private static let guardianKillDelay = Duration.seconds(5)
 
-    mutating func startCommand(_ lease: Lease) async -> RunOutcome? {
+    mutating func handleGrant(_ lease: Lease) async -> RunOutcome? {
         self.lease = lease
         grantTime = .now
         queueObserver?.cancel()
@@ -18,6 +18,15 @@ extension LockedRun {
         reporter.clear()
         // A termination signal arrived before the grant, so do not start the command.
         if let interruption { return RunOutcome(signal: interruption) }
+        if let period = plan.period, let client {
+            beginAttempt(every: period, client, holding: lease)
+        } else {
+            await startCommand(lease)
+        }
+        return nil
+    }
+
+    func startCommand(_ lease: Lease) async {
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let killAfter = min(plan.killAfter, RunPlan.maximumKillAfter(of: timeout))
         let margin = RunPlan.margin(of: timeout)
@@ -40,9 +49,17 @@ extension LockedRun {
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
                 // Without these options, zklock exits with the command anyway and does not need the reports.
-                reportsTerminalSignals: plan.isElection || plan.holdFor != nil),
+                reportsTerminalSignals: plan.isElection || plan.holdFor != nil, periodStart: attempt?.periodStart,
+                otherNodes: lease.nodes.dropFirst().map(\.string)),
             with: lease, every: timeout / 40)
-        return nil
+    }
+
+    /// Stops the command as if the lock had been lost. The lock stays held until the command's processes have exited.
+    mutating func handleMaxHold() {
+        guard pendingOutcome == nil, loss == nil else { return }
+        hasReachedMaxHold = true
+        guardian.send(.stop)
+        scheduleFallbackKill(isLeaseExpired: false)
     }
 
     /// - Returns: The outcome, if the event ends the `--hold-for` period after the command has exited.
@@ -57,7 +74,7 @@ extension LockedRun {
             }
             loss = loss ?? reason
             guardian.send(.stop)
-            scheduleFallbackKill(reason)
+            scheduleFallbackKill(isLeaseExpired: reason == .leaseExpired)
         case .holdEnds: break
         case .revocationRequested(let request): return handleRevocation(request)
         }
@@ -86,8 +103,12 @@ extension LockedRun {
 
     mutating func handleGuardianReport(_ report: GuardianReport?) async -> RunOutcome? {
         switch report {
-        case .started(let pid): reporter.detail("command started as process \(pid)")
+        case .started(let pid):
+            reporter.detail("command started as process \(pid)")
+            guard let maxHold = plan.maxHold else { break }
+            TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in continuation.yield(.maxHoldElapsed) }
         case .notStarted:
+            stopReason = "lost the lock (\(lossText))"
             reporter.error("\(plan.path): lost the lock (\(lossText)); the command was not started")
             guard plan.isElection, interruption == nil else { return RunOutcome(.lost) }
             rejoinElection()
@@ -97,10 +118,16 @@ extension LockedRun {
         case .suspended(let signal): await suspend(by: signal)
         case .stopping(let overdue):
             isStopping = true
-            reporter.error(
-                overdue
-                    ? "\(plan.path): no response from the servers for too long; stopping the command"
-                    : "\(plan.path): lost the lock (\(lossText)); stopping the command")
+            let reason =
+                if overdue {
+                    "no response from the servers for too long"
+                } else if hasReachedMaxHold, let maxHold = plan.maxHold {
+                    "still running after \(maxHold.brief), the limit set by --max-hold"
+                } else {
+                    "lost the lock (\(lossText))"
+                }
+            stopReason = reason
+            reporter.error("\(plan.path): \(reason); stopping the command")
         case .resigning: isStopping = true
         case .terminalSignal(let signal): handleTerminalSignal(signal)
         case .waitingForDescendants:
@@ -126,6 +153,7 @@ extension LockedRun {
             // The guardian died unexpectedly. In a normal shutdown it reports the command's exit first.
             if lease != nil { await killOrphans() }
             reporter.error("the guardian process was killed, so the command was killed too")
+            stopReason = "the guardian process was killed"
             return RunOutcome(loss == nil ? .failed : .lost)
         }
         return nil
@@ -135,10 +163,10 @@ extension LockedRun {
 
     /// Schedules a fallback that kills all processes in case the guardian is stopped or starved of CPU and fails to do
     /// so in time. The guardian is then resumed so that it can report the outcome, and is killed only if it does not.
-    private mutating func scheduleFallbackKill(_ reason: LossReason) {
+    private mutating func scheduleFallbackKill(isLeaseExpired: Bool) {
         let timeout = client?.sessionTimeout ?? plan.configuration.sessionTimeout
         let margin = RunPlan.margin(of: timeout)
-        let due = ContinuousClock.now + (reason == .leaseExpired ? margin / 2 : plan.killAfter + margin)
+        let due = ContinuousClock.now + (isLeaseExpired ? margin / 2 : plan.killAfter + margin)
         fallbackKillTimers += [
             TimerThread.shared.schedule(at: due) { [guardian, continuation] in
                 continuation.yield(.fallbackKill)

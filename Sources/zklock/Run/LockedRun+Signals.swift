@@ -38,7 +38,9 @@ extension LockedRun {
             return nil
         }
         if pendingOutcome != nil, let ending = handleSignalAfterExit(number) { return ending }
-        guard lease != nil, pendingOutcome == nil else { return await signalWithoutCommand(number) }
+        guard lease != nil, pendingOutcome == nil, !isBeginningAttempt else {
+            return await signalWithoutCommand(number)
+        }
         // Record the signal even if the lock is still held. The lock may be lost while the command shuts down, and the
         // sender does not want zklock to start another term.
         if requestsTermination(number) { interruption = number }
@@ -58,7 +60,7 @@ extension LockedRun {
     /// Whether the command has to stop, even if the guardian has not reported that yet.
     private var mustStop: Bool { isStopping || loss != nil }
 
-    private mutating func signalWithoutCommand(_ number: Int32) async -> RunOutcome? {
+    mutating func signalWithoutCommand(_ number: Int32) async -> RunOutcome? {
         switch number {
         case SIGTSTP:
             reporter.clear()
@@ -71,8 +73,8 @@ extension LockedRun {
         default:
             interruption = interruption ?? number
             reporter.clear()
-            // Without a client there is nothing to clean up.
-            guard client != nil else { return RunOutcome(signal: number) }
+            // Only a wait in the queue has to end first, so that its znode is deleted.
+            guard client != nil, !isBeginningAttempt else { return RunOutcome(signal: number) }
             waiter?.cancel()
         }
         return nil

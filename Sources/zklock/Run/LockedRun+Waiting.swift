@@ -34,7 +34,8 @@ extension LockedRun {
                 await lease?.release()
                 let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
                 continuation.yield(.connected(client))
-                await plan.warnIfPathIsOpen(client)
+                if await plan.isPeriodComplete(client) { return _ = continuation.yield(.periodComplete) }
+                for path in plan.paths { await plan.warnIfOpen(path, client) }
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0
                 if tries > 0 { plan.timeout = .zero }
@@ -47,7 +48,7 @@ extension LockedRun {
                         }
                         return _ = continuation.yield(.acquired(lease))
                     } catch LockError.timedOut where tries > 0 {
-                        guard attempt < tries else { throw NestedLock.deadlockError(of: plan) }
+                        guard attempt < tries else { throw NestedLock.deadlockError(at: plan.path) }
                         try await Task.sleep(for: Self.retryDelay)
                     }
                 }
@@ -90,11 +91,29 @@ extension LockedRun {
         if let warning = plan.warning(granted: client.sessionTimeout) { reporter.error(warning) }
     }
 
+    /// Records the position in one queue. With several locks, the messages describe the first one that is unavailable.
+    mutating func handlePosition(_ position: QueuePosition) {
+        positions[position.node.parent ?? plan.path] = position
+        let blocked = plan.paths.compactMap { positions[$0] }.first { $0.ahead > 0 } ?? position
+        let previousPath = awaitedPath
+        (ownNode, ahead) = (blocked.node, blocked.ahead)
+        if awaitedPath != previousPath {
+            queueObserver?.cancel()
+            (queueObserver, queue) = (nil, nil)
+        }
+        guard lease == nil, blocked.ahead > 0 else { return }
+        if position.ahead > 0 { reporter.detail("\(position.ahead) ahead of \(position.node)") }
+        observeQueue()
+    }
+
+    /// The path of the lock that the run is waiting for.
+    var awaitedPath: NodePath { ownNode?.parent ?? plan.path }
+
     /// Starts following the queue to update the status line on a terminal. Without a terminal, reads the queue once for
     /// a log message.
     mutating func observeQueue() {
         guard plan.reporter.level != .silent, queueObserver == nil, let client else { return }
-        queueObserver = Task { [path = plan.path, continuation, isLive = reporter.isLive] in
+        queueObserver = Task { [path = awaitedPath, continuation, isLive = reporter.isLive] in
             do {
                 guard isLive else {
                     try await Task.sleep(for: Self.announcementDelay)
@@ -139,19 +158,19 @@ extension LockedRun {
 
     mutating func handleFailure(_ error: any Error) async -> RunOutcome {
         if let interruption { return RunOutcome(signal: interruption) }
-        guard case LockError.timedOut(_, let ahead, let holder) = error else {
+        guard case LockError.timedOut(let path, let ahead, let holder) = error else {
             reporter.error(Remedy.message(for: error))
             return RunOutcome(.failed)
         }
         hasTimedOut = true
-        let known = if let holder { holder } else { await self.holder() }
-        return notObtained(ahead: ahead, holder: known)
+        let known = if let holder { holder } else { await self.holder(of: path) }
+        return notObtained(path, ahead: ahead, holder: known)
     }
 
     /// Reports that the lock was not acquired in time. With `--conflict-exit-code 0`, a conflict counts as success and
     /// prints nothing, because cron emails any output. A timeout while disconnected never counts as success, because it
     /// is possible that no other client is running the job.
-    private func notObtained(ahead: Int?, holder: Holder?) -> RunOutcome {
+    private func notObtained(_ path: NodePath, ahead: Int?, holder: Holder?) -> RunOutcome {
         let hasWaited = max(ahead ?? 0, self.ahead ?? 0) > 0
         // A `--try` run reaches this point only after a response from the servers, so its timeout always means a
         // conflict.
@@ -160,18 +179,18 @@ extension LockedRun {
             reporter.error("\(LockError.timedOut(plan.path, ahead: nil, holder: nil))")
             return RunOutcome(.failed)
         }
-        let error = LockError.timedOut(plan.path, ahead: ahead ?? self.ahead, holder: holder)
+        let error = LockError.timedOut(path, ahead: ahead ?? self.ahead, holder: holder)
         let text = "\(error)" + (isBlockedByEnclosingRun ? "; \(NestedLock.noPermitMessage)" : "")
         if plan.conflictExitCode == 0 { reporter.detail(text) } else { reporter.error(text) }
         return .exit(plan.conflictExitCode)
     }
 
     /// Looks up the current holder. A `--try` run has not read the queue yet.
-    private func holder() async -> Holder? {
+    private func holder(of path: NodePath) async -> Holder? {
         guard plan.timeout == .zero, plan.reporter.level != .silent, let client else { return nil }
         let result = Promise<Holder?>()
         TimerThread.shared.schedule(at: .now + .seconds(1)) { result.resolve(nil) }
-        Task { [path = plan.path] in
+        Task {
             let entry = try? await client.queue(of: path).holder
             result.resolve(entry.map { Holder($0) })
         }
@@ -191,6 +210,6 @@ extension LockedRun {
         guard lease == nil, client != nil, interruption == nil else { return nil }
         hasTimedOut = true
         let holder = queue?.holder.map { Holder($0) }
-        return notObtained(ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
+        return notObtained(awaitedPath, ahead: ownNode.flatMap { queue?.ahead(of: $0) }, holder: holder)
     }
 }

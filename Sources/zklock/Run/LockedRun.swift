@@ -29,6 +29,14 @@ struct LockedRun {
         case fallbackKill
         /// The `--hold-for` period has elapsed.
         case holdForElapsed
+        /// The command has run for as long as `--max-hold` allows.
+        case maxHoldElapsed
+        /// The current `--once-per` period needs no further run.
+        case periodComplete
+        /// The start of an attempt for the current period was recorded, or could not be.
+        case attemptBegan(Result<JobAttempt, any Error>, Lease)
+        /// The outcome of the attempt was recorded, unless there is an error.
+        case attemptFinished(LockError?)
     }
 
     let plan: RunPlan
@@ -46,6 +54,8 @@ struct LockedRun {
     var waiter: Task<Void, Never>?
     var queueObserver: Task<Void, Never>?
     var queue: QueueSnapshot?
+    /// The latest position in each lock's queue.
+    var positions: [NodePath: QueuePosition] = [:]
     var ownNode: NodePath?
     /// The number of contenders ahead, as last reported.
     var ahead: Int?
@@ -69,6 +79,13 @@ struct LockedRun {
     var pendingOutcome: RunOutcome?
     /// Whether a timeout has expired, in which case clean-up has to be quick.
     var hasTimedOut = false
+    var hasReachedMaxHold = false
+    /// Whether the lock is held, but the command cannot start until its attempt has been recorded.
+    var isBeginningAttempt = false
+    /// The attempt for the current `--once-per` period, once its start has been recorded.
+    var attempt: JobAttempt?
+    /// Why zklock stopped the command or did not start it, for the job's record.
+    var stopReason: String?
 
     /// Forks the guardian. Call this before any other thread is created.
     ///
@@ -95,6 +112,7 @@ struct LockedRun {
                 break
             }
         }
+        if let attempt { ending = await finish(attempt, ending) }
         await cleanUp()
         return ending
     }
@@ -106,12 +124,9 @@ struct LockedRun {
         case .state(let state):
             isConnected = state == .connected
             showWaiting()
-        case .position(let position):
-            (ownNode, ahead) = (position.node, position.ahead)
-            guard lease == nil, position.ahead > 0 else { break }
-            reporter.detail("\(position.ahead) ahead of \(position.node)")
-            observeQueue()
+        case .position(let position): handlePosition(position)
         case .queue(let queue):
+            guard queue.path == awaitedPath else { break }
             self.queue = queue
             showWaiting()
             announce()
@@ -119,7 +134,7 @@ struct LockedRun {
             showWaiting()
             announce()
             scheduleTick()
-        case .acquired(let lease): return await startCommand(lease)
+        case .acquired(let lease): return await handleGrant(lease)
         case .failed(let error): return await handleFailure(error)
         case .unreachable: return handleConnectTimeout()
         case .waitTimedOut: return handleWaitTimeout()
@@ -128,8 +143,12 @@ struct LockedRun {
         case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
         case .lease(let event, let lease): if lease === self.lease { return handleLeaseEvent(event) }
         case .suspensionDelayElapsed: if isSuspended { resume() }
-        case .fallbackKill: if loss != nil { (usedFallbackKill, isStopping) = (true, true) }
+        case .fallbackKill: if loss != nil || hasReachedMaxHold { (usedFallbackKill, isStopping) = (true, true) }
         case .holdForElapsed: return pendingOutcome
+        case .maxHoldElapsed: handleMaxHold()
+        case .periodComplete: return skipPeriod()
+        case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
+        case .attemptFinished: break
         }
         return nil
     }

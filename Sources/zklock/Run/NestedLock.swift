@@ -25,11 +25,11 @@ struct NestedLock: Hashable, Sendable {
     /// next one in the background would eventually exceed the size limit of the environment.
     private static let maximumNodesPerPath = 100
 
-    /// Returns the value of ``variable`` for a child command, with `node` appended.
-    static func nodes(and node: String) -> String {
-        let path = NestedLock(node: node[...])?.path
-        let dropped = Set(all.filter { $0.path == path }.dropLast(maximumNodesPerPath - 1))
-        return (all.filter { !dropped.contains($0) }.map(\.node.string) + [node]).joined(separator: "\n")
+    /// Returns the value of ``variable`` for a child command, with `nodes` appended.
+    static func nodes(and nodes: [String]) -> String {
+        let paths = nodes.compactMap { NestedLock(node: $0[...])?.path }
+        let dropped = Set(paths.flatMap { path in all.filter { $0.path == path }.dropLast(maximumNodesPerPath - 1) })
+        return (all.filter { !dropped.contains($0) }.map(\.node.string) + nodes).joined(separator: "\n")
     }
 
     /// Returns the names of the enclosing runs' znodes that may be in the queue at `path`. The names are unique, so
@@ -62,16 +62,18 @@ struct NestedLock: Hashable, Sendable {
     /// - Throws: `LockError.wouldDeadlock` if the run is certain to deadlock.
     static func check(_ plan: RunPlan, _ client: ZooKeeperClient) async throws(LockError) -> Bool {
         // A `--try` run cannot deadlock. It just finds the lock held.
-        guard plan.timeout != .zero, let queue = await queue(at: plan.path, client) else { return false }
+        guard plan.timeout != .zero else { return false }
+        for path in plan.otherPaths where await isHeldByEnclosingRun(on: path, client) { throw deadlockError(at: path) }
+        guard let queue = await queue(at: plan.path, client) else { return false }
         switch plan.mode {
-        case .exclusive, .permits(1, _): throw deadlockError(of: plan)
+        case .exclusive, .permits(1, _): throw deadlockError(at: plan.path)
         case .shared:
-            guard queue.enclosingClaims.allSatisfy({ $0 == .read }) else { throw deadlockError(of: plan) }
+            guard queue.enclosingClaims.allSatisfy({ $0 == .read }) else { throw deadlockError(at: plan.path) }
             // A writer ahead of us would be waiting for the enclosing reader. Waiting is safe only with a timeout.
             return plan.timeout == nil
         case .permits(_, let previous):
             // The previous permit count stays in effect until `zklock change` updates the path.
-            if previous == 1, queue.snapshot.permits == 1 { throw deadlockError(of: plan) }
+            if previous == 1, queue.snapshot.permits == 1 { throw deadlockError(at: plan.path) }
             return false
         }
     }
@@ -114,9 +116,9 @@ struct NestedLock: Hashable, Sendable {
         "this command is running inside another zklock run (see ZKLOCK_NODES) and would wait for itself, because "
         + "no permit can be granted until that run exits"
 
-    static func deadlockError(of plan: RunPlan) -> LockError {
+    static func deadlockError(at path: NodePath) -> LockError {
         .wouldDeadlock(
-            plan.path,
+            path,
             "this command is already running under the same lock (see ZKLOCK_NODES) and would wait for itself: "
                 + "remove the inner zklock"
         )

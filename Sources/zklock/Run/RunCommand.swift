@@ -27,6 +27,11 @@ struct RunCommand: ParsableCommand {
             lock stays held until the command exits, however long that takes. Use --signal to send a different signal \
             on both revocation and loss.
 
+            With --once-per, zklock exits with 0 without running the command if the command has already succeeded in \
+            the current period, on any machine. Periods are counted from the Unix epoch, so 1d starts at midnight UTC. \
+            If the command fails, the next invocation runs it again. The command receives the start of the period in \
+            ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock ls` shows the last run.
+
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
             A run nested inside another run of the same lock is rejected, because it would deadlock. With --permits, a \
@@ -35,14 +40,16 @@ struct RunCommand: ParsableCommand {
             additional permit can still deadlock. zklock does not detect this, so set --timeout.
 
             Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
-            acquired in time; 123 if the lock was lost while the command was running or before it could start; 125 if \
-            zklock itself failed; 126 if the command cannot be run; 127 if it is not found; 64 for a usage error.
+            acquired in time; 123 if the lock was lost while the command was running or before it could start, or if \
+            --max-hold stopped the command; 125 if zklock itself failed; 126 if the command cannot be run; 127 if it \
+            is not found; 64 for a usage error.
 
             Examples:
               zklock run /locks/backup -- ./backup.sh /srv
               zklock run --try --conflict-exit-code 0 /locks/nightly -- ./report.sh
               zklock run --timeout 5m --label "deploy $USER" /locks/deploy -- make deploy
-              zklock run --try --hold-for 10m /locks/nightly -- ./report.sh
+              zklock run --once-per 1d --max-hold 2h /jobs/report -- ./report.sh
+              zklock run --also /locks/cache /locks/database -- ./migrate.sh
               zklock run --shared /locks/data -- ./read.sh
               zklock run --permits 3 /locks/encoders -- ./encode.sh
             """)
@@ -69,11 +76,31 @@ struct RunCommand: ParsableCommand {
 
     @Option(
         help: .init(
-            "Hold the lock for at least this long, even if the command exits earlier. "
-                + "Useful for jobs that should run once per interval.",
+            "Hold the lock for at least this long, even if the command exits earlier.",
             valueName: "duration"),
         transform: Duration.init(argument:))
     var holdFor: Duration?
+
+    @Option(
+        help: .init(
+            "Stop the command as for a lost lock after it has run for this long, and exit with 123.",
+            valueName: "duration"),
+        transform: Duration.init(argument:))
+    var maxHold: Duration?
+
+    @Option(
+        help: .init(
+            "Skip the command if it has already succeeded in the current period of this length.",
+            valueName: "duration"),
+        transform: Duration.init(argument:))
+    var oncePer: Duration?
+
+    @Option(
+        help: .init(
+            "Also hold this lock. Can be repeated. The locks are acquired together, so their order does not matter.",
+            valueName: "path"),
+        transform: ConnectionOptions.path)
+    var also: [NodePath] = []
 
     @Flag(help: "Share the lock with other contenders that use --shared. Without this flag, the lock is exclusive.")
     var shared = false
@@ -91,6 +118,9 @@ struct RunCommand: ParsableCommand {
     var replacing: Int?
 
     @OptionGroup var options: CommandOptions
+
+    /// The limits for `--also`, which keep the list of znodes within one message to the guardian.
+    private static let maximumOtherLocks = (count: 100, bytes: 8000)
 
     mutating func validate() throws {
         guard !(onlyIfAvailable && timeout != nil) else {
@@ -118,7 +148,46 @@ struct RunCommand: ParsableCommand {
                 throw ValidationError("--replacing must be from 1 to 99999999, but is \(replacing)")
             }
         }
+        try validateTimes()
+        try validateOtherLocks()
         try options.validate(with: connection)
+    }
+
+    private func validateTimes() throws {
+        if let maxHold {
+            guard maxHold > .zero else { throw ValidationError("--max-hold must be greater than 0") }
+            if let holdFor, holdFor > maxHold {
+                throw ValidationError(
+                    "--hold-for must be at most --max-hold (\(maxHold.brief)), but is \(holdFor.brief)")
+            }
+        }
+        guard let oncePer else { return }
+        guard oncePer > .zero, oncePer.components.attoseconds == 0 else {
+            throw ValidationError(
+                "--once-per must be a whole number of seconds and at least 1s, but is \(oncePer.brief)")
+        }
+        guard !shared, permits == nil else {
+            throw ValidationError("--once-per needs an exclusive lock: remove \(shared ? "--shared" : "--permits")")
+        }
+        guard holdFor == nil else {
+            throw ValidationError("--once-per already prevents a second run in the same period: remove --hold-for")
+        }
+    }
+
+    private func validateOtherLocks() throws {
+        guard !also.isEmpty else { return }
+        guard !shared, permits == nil else {
+            throw ValidationError("--also supports only exclusive locks: remove \(shared ? "--shared" : "--permits")")
+        }
+        guard !also.contains(.root) else {
+            throw ValidationError("--also: / cannot be a lock: specify a path below it")
+        }
+        let (limit, bytes) = (Self.maximumOtherLocks, also.map(\.string.utf8.count).reduce(0, +))
+        guard also.count <= limit.count, bytes <= limit.bytes else {
+            throw ValidationError(
+                "--also accepts at most \(limit.count) paths with \(limit.bytes) bytes in total, "
+                    + "but has \(also.count) paths with \(bytes) bytes")
+        }
     }
 
     func run() throws {
@@ -127,6 +196,9 @@ struct RunCommand: ParsableCommand {
         plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
         plan.conflictExitCode = conflictExitCode
         plan.holdFor = holdFor
+        plan.maxHold = maxHold
+        plan.period = oncePer
+        for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)
     }
 }

@@ -14,6 +14,8 @@ struct RunPlan: Sendable {
     }
 
     var path: NodePath
+    /// The locks to acquire together with the one at `path`.
+    var otherPaths: [NodePath] = []
     /// The maximum time to wait, or `nil` for no limit. With zero, the lock is acquired only if it is free.
     var timeout: Duration?
     var mode = Mode.exclusive
@@ -31,12 +33,19 @@ struct RunPlan: Sendable {
     var waitsForAll = false
     /// The minimum time to hold the lock.
     var holdFor: Duration?
+    /// The maximum time for which the command may run.
+    var maxHold: Duration?
+    /// The length of the periods in which the command succeeds at most once.
+    var period: Duration?
     var reporter: StatusReporter
     /// The name of the program to run, for use in messages.
     var program: String
     var configuration: ZooKeeperClient.Configuration
     /// Whether this is `zklock elect`, which rejoins the queue after losing the lock.
     var isElection = false
+
+    /// The paths of all locks, starting with the main one.
+    var paths: [NodePath] { [path] + otherPaths }
 
     /// The time limit for connecting to a server. A `--try` run allows just enough time for a second connection
     /// attempt.
@@ -61,8 +70,8 @@ struct RunPlan: Sendable {
             + "or check the tick with zklock doctor"
     }
 
-    /// Warns if `--private` was passed but the lock path already exists with an ACL that grants access to all clients.
-    func warnIfPathIsOpen(_ client: ZooKeeperClient) async {
+    /// Warns if `--private` was passed but a lock path already exists with an ACL that grants access to all clients.
+    func warnIfOpen(_ path: NodePath, _ client: ZooKeeperClient) async {
         // Ignore server errors here. The acquire call reports them.
         guard acl == [.creator], let found = try? await client.acl(of: path).acl,
             found.contains(where: { $0.scheme == ACL.open.scheme })
@@ -85,6 +94,9 @@ struct RunPlan: Sendable {
         options.acl = acl
         options.naming = naming
         switch mode {
+        case .exclusive where !otherPaths.isEmpty:
+            let locks = try MultiLock(paths, client: client, options: options)
+            return try await locks.acquire(timeout: timeout, onPosition: onPosition)
         case .exclusive:
             let lock = try DistributedLock(path, client: client, options: options)
             return try await lock.acquire(timeout: timeout, onPosition: onPosition)

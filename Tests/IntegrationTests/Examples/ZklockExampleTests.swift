@@ -8,14 +8,17 @@ import ZooKeeperLocks
     private static let directory =
         #filePath.split(separator: "/").dropLast(4).reduce("") { "\($0)/\($1)" } + "/examples/zklock"
 
-    /// Extracts the zklock command from `file`, replacing the program and the interval with shell variables.
+    /// Extracts the zklock command from `file`, replacing the programs with shell variables. The period becomes
+    /// so long that it cannot end during the test.
     private static func nightly(_ file: String, _ zklock: Zklock) throws -> String {
         let lines = try String(contentsOfFile: "\(directory)/\(file)", encoding: .utf8).split(separator: "\n")
         let line = try #require(lines.first { $0.contains(" run ") && $0.contains("/locks/report") })
         let command = try #require(line.firstRange(of: "/usr/local/bin/zklock").map { line[$0.lowerBound...] })
-        #expect(command.contains("--hold-for 10m"))
-        return String(command).replacing("/usr/local/bin/zklock", with: "\"$ZKLOCK\"").replacing("10m", with: "$HOLD")
-            .replacing("/usr/local/bin/report", with: "$REPORT")
+        #expect(command.contains("--once-per 1d"))
+        return String(command).replacing("/usr/local/bin/zklock", with: "\"$ZKLOCK\"").replacing(
+            " 1d ", with: " 36500d "
+        )
+        .replacing("/usr/local/bin/report", with: "$REPORT")
     }
 
     @Test(arguments: ["crontab", "report.service"], ["bash", "dash"])
@@ -25,11 +28,9 @@ import ZooKeeperLocks
             let nightly = try Self.nightly(file, zklock)
             // The report finishes immediately, and the second machine starts after that.
             let both = """
-                REPORT='echo done' HOLD=10s
-                \(nightly) &
-                until "$ZKLOCK" test /locks/report; do :; done
+                REPORT='echo done'
+                \(nightly); echo "first: $?"
                 \(nightly); echo "late: $?"
-                wait $!; echo "first: $?"
                 """
             let ended = try await Shell.run(shell, both, zklock)
             #expect(ended.error == "", "\(ended.error)")
@@ -37,7 +38,7 @@ import ZooKeeperLocks
         }
         // Without a server, no machine runs the job, so the failure must be reported.
         let noServer = try Zklock(.quiet("127.0.0.1:1"))
-        let failed = try await Shell.run(shell, "REPORT=true HOLD=1s; " + Self.nightly(file, noServer), noServer)
+        let failed = try await Shell.run(shell, "REPORT=true; " + Self.nightly(file, noServer), noServer)
         #expect(failed.status == 125)
         #expect(failed.error != "")
     }

@@ -23,6 +23,7 @@ extension ZooKeeperClient {
         var found = try result.get()
         found.locks.sort { $0.path.string < $1.path.string }
         found.denied.sort { $0.string < $1.string }
+        found.possibleJobs.sort { $0.string < $1.string }
         return found
     }
 }
@@ -32,6 +33,8 @@ package struct LockSearchResult: Sendable {
     package var locks: [LockSummary] = []
     /// The znodes whose children the client has no permission to list. Locks may be held at or beneath them.
     package var denied: [NodePath] = []
+    /// The znodes that have a child with the name of a job's record.
+    package var possibleJobs: [NodePath] = []
 
     package init() {}
 }
@@ -72,6 +75,9 @@ private enum LockSearch {
             switch visit.finding {
             case .success(let finding):
                 if let lock = finding.lock { found.locks.append(lock) }
+                if finding.beneath.contains(where: { $0.name == JobRecord.nodeName }) {
+                    found.possibleJobs.append(visit.path)
+                }
                 pending += finding.beneath
             // The znode was deleted in the meantime.
             case .failure(let error) where error.code == .noNode: break

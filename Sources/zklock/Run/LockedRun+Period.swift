@@ -1,0 +1,106 @@
+import Glibc
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The steps of `--once-per` before and after the command. Both run while the lock is held.
+extension LockedRun {
+    /// How long to wait for the record of a failure, or for any record after a termination signal.
+    private static let shortRecordTimeout = Duration.seconds(2)
+
+    /// Records the start of an attempt in a separate task, so that signals are still handled during an outage.
+    mutating func beginAttempt(every period: Duration, _ client: ZooKeeperClient, holding lease: Lease) {
+        isBeginningAttempt = true
+        waiter = Task { [plan, continuation] in
+            do {
+                let attempt = try await JobAttempt(plan, every: period, client, holding: lease)
+                continuation.yield(attempt.map { .attemptBegan(.success($0), lease) } ?? .periodComplete)
+            } catch {
+                continuation.yield(.attemptBegan(.failure(error), lease))
+            }
+        }
+    }
+
+    /// Ends the run without a message, because cron emails any output.
+    func skipPeriod() -> RunOutcome {
+        if let interruption { return RunOutcome(signal: interruption) }
+        reporter.detail("\(plan.path): the current period is complete, so the command was not started")
+        return .exit(0)
+    }
+
+    mutating func handleAttempt(_ result: Result<JobAttempt, any Error>, _ lease: Lease) async -> RunOutcome? {
+        isBeginningAttempt = false
+        switch result {
+        case .success(let attempt):
+            self.attempt = attempt
+            guard lease.isHeld else { return await handleGuardianReport(.notStarted) }
+            await startCommand(lease)
+            return nil
+        case .failure(let error):
+            reporter.error("\(Remedy.message(for: error)); the command was not started")
+            return Self.outcome(of: error, lease)
+        }
+    }
+
+    /// Records how the attempt has ended. If the record is missing, the next invocation treats the attempt as failed.
+    ///
+    /// - Returns: `ending`, unless the command succeeded and that could not be recorded, or zklock received SIGINT.
+    mutating func finish(_ attempt: JobAttempt, _ ending: RunOutcome) async -> RunOutcome {
+        for timer in fallbackKillTimers { TimerThread.shared.cancel(timer) }
+        var ending = ending
+        if ending == .exit(0), !attempt.lease.isHeld {
+            stopReason = "lost the lock before the completion could be recorded"
+            reportMissingCompletion("the lock was lost")
+            ending = RunOutcome(.lost)
+        }
+        let failure: String? =
+            switch ending {
+            case .exit(0): nil
+            case .exit(let status): stopReason ?? "exit status \(status)"
+            case .interrupted: stopReason ?? "interrupted by SIGINT"
+            }
+        Task { [continuation] in continuation.yield(.attemptFinished(await attempt.finish(failure: failure))) }
+        if failure != nil { limitWaitForRecord() }
+        var isInterrupted = false
+        for await event in events {
+            switch event {
+            case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
+            case .signal(let number):
+                // Exiting immediately would make the next invocation repeat work that has just been completed.
+                isInterrupted = isInterrupted || number == SIGINT
+                limitWaitForRecord()
+            case .attemptFinished(let error):
+                if let error {
+                    let isTimeout = if case .timedOut = error { true } else { false }
+                    let reason = isTimeout ? "the servers did not respond in time" : Remedy.message(for: error)
+                    hasTimedOut = isTimeout
+                    if failure == nil {
+                        reportMissingCompletion(reason)
+                        ending = Self.outcome(of: error, attempt.lease)
+                    } else {
+                        reporter.detail("\(plan.path): cannot record the failure: \(reason)")
+                    }
+                }
+                return isInterrupted ? RunOutcome(signal: SIGINT) : ending
+            default: break
+            }
+        }
+        return ending
+    }
+
+    private func limitWaitForRecord() {
+        TimerThread.shared.schedule(at: .now + Self.shortRecordTimeout) { [continuation, path = plan.path] in
+            continuation.yield(.attemptFinished(.timedOut(path, ahead: nil, holder: nil)))
+        }
+    }
+
+    private func reportMissingCompletion(_ reason: String) {
+        reporter.error(
+            "\(plan.path): the command succeeded, but its completion could not be recorded (\(reason)), so it may run "
+                + "again in this period; check with zklock ls")
+    }
+
+    private static func outcome(of error: any Error, _ lease: Lease) -> RunOutcome {
+        if case LockError.lost = error { return RunOutcome(.lost) }
+        return RunOutcome(lease.isHeld ? .failed : .lost)
+    }
+}
