@@ -11,6 +11,8 @@ struct Bookings: Sendable {
                     DROP TABLE IF EXISTS booking;
                     DROP TABLE IF EXISTS query;
                     DROP TABLE IF EXISTS cached;
+                    DROP TABLE IF EXISTS report;
+                    CREATE TABLE report (text TEXT NOT NULL);
                     CREATE TABLE booking (id INTEGER PRIMARY KEY, cents INTEGER NOT NULL);
                     CREATE TABLE query (instance INTEGER NOT NULL, isOver INTEGER NOT NULL DEFAULT 0);
                     CREATE TABLE cached (text TEXT NOT NULL, until REAL NOT NULL);
@@ -37,6 +39,14 @@ struct Bookings: Sendable {
             try $0.execute(sql: "UPDATE query SET isOver = 1 WHERE rowid = ?", arguments: [query])
         }
         return "10000 bookings, \(sum / 100) euros"
+    }
+
+    func publish(_ report: String) async throws {
+        try await database.write { try $0.execute(sql: "INSERT INTO report (text) VALUES (?)", arguments: [report]) }
+    }
+
+    func publishedReport() async throws -> String? {
+        try await database.read { try String.fetchOne($0, sql: "SELECT text FROM report") }
     }
 
     func count(onlyFinished: Bool) async throws -> Int {
