@@ -37,7 +37,7 @@ struct RunCommand: ParsableCommand {
             A run nested inside another run of the same lock is rejected, because it would deadlock. With --permits, a \
             nested run acquires an additional permit. If that permit cannot be granted until an enclosing run exits, a \
             run without --timeout fails with status 125 after one second. Several holders that each wait for an \
-            additional permit can still deadlock. zklock does not detect this, so set --timeout.
+            additional permit can still deadlock. Set --timeout, or check with zklock deadlocks.
 
             Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
             acquired in time; 123 if the lock was lost while the command was running or before it could start, or if \

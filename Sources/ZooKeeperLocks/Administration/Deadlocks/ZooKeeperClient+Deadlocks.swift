@@ -16,6 +16,7 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `notAuthorized` if the client is not allowed to list
     ///   `root` itself, or one of the errors common to all requests.
+    @_disfavoredOverload @_documentation(visibility: internal)
     public func deadlocks(under root: String) async throws(ZooKeeperError) -> DeadlockReport {
         try await deadlocks(under: NodePath(root))
     }
