@@ -57,7 +57,7 @@ struct ListCommand: AsyncParsableCommand {
                 "cannot determine whether \(onlyJobs ? "a job has run" : "a lock is held") under \(path): "
                     + Self.permissionMessage(search.denied))
         }
-        if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("no jobs have run at or under \(path)") }
+        if onlyJobs, jobs.isEmpty, !json { Zklock.printMessage("found no job records at or under \(path)") }
         if !search.denied.isEmpty {
             Zklock.printMessage("the list may be incomplete: \(Self.permissionMessage(search.denied))")
         }
@@ -76,7 +76,10 @@ struct ListCommand: AsyncParsableCommand {
             search.possibleJobs = [path]
         }
         // Scripts treat every line of plain `--json` as a contender or a held lock.
-        return (queue, search, json && !onlyJobs ? [] : try await client.jobs(at: search.possibleJobs))
+        guard onlyJobs || !json else { return (queue, search, []) }
+        // Without --jobs, a znode that merely has the name of a job's record is not worth a message.
+        let jobs = try await client.jobs(at: search.possibleJobs) { if onlyJobs { Zklock.printMessage("\($0)") } }
+        return (queue, search, jobs)
     }
 
     private func show(_ queue: QueueSnapshot, _ locks: [LockSummary]) {

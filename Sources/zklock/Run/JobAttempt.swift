@@ -32,10 +32,13 @@ struct JobAttempt: Sendable {
 
 extension RunPlan {
     /// Returns whether the job's record shows that the current `--once-per` period needs no further run.
-    func isPeriodComplete(_ client: ZooKeeperClient) async -> Bool {
+    func isPeriodComplete(_ client: ZooKeeperClient, reporter: StatusReporter) async -> Bool {
         guard let period else { return false }
         // Ignore errors here. The record is read again under the lock, which reports them.
-        return (try? await client.isCurrentPeriodComplete(ofJobAt: path, on: .every(period))) ?? false
+        let isComplete = try? await client.isCurrentPeriodComplete(ofJobAt: path, on: .every(period)) {
+            reporter.error("\(path): \($0)")
+        }
+        return isComplete ?? false
     }
 
     fileprivate func ledger(_ client: ZooKeeperClient) throws(ZooKeeperError) -> JobLedger {

@@ -29,12 +29,17 @@ extension QueueSnapshot {
 extension ZooKeeperClient {
     /// Returns the jobs at `paths`, in the same order. A path is omitted if its record is missing or unreadable, or
     /// contains other data.
-    package func jobs(at paths: [NodePath]) async throws(ZooKeeperError) -> [JobSummary] {
+    ///
+    /// - Parameter onUnknownRecord: Called with the error for each record that this version cannot decode.
+    package func jobs(at paths: [NodePath], onUnknownRecord: (ZooKeeperError) -> Void) async throws(ZooKeeperError)
+        -> [JobSummary]
+    {
         var jobs: [JobSummary] = []
         for path in paths {
             do {
                 if let run = try await lastRun(ofJobAt: path) { jobs.append(JobSummary(path: path, run: run)) }
             } catch {
+                if error.code == .invalidArgument { onUnknownRecord(error) }
                 guard [.invalidArgument, .invalidPath, .notAuthorized, .noNode].contains(error.code) else {
                     throw error
                 }
@@ -46,12 +51,13 @@ extension ZooKeeperClient {
     /// Returns whether the current period of the job at `path` is complete, or a later one has started. This needs no
     /// lock, because neither condition can become false again.
     package func isCurrentPeriodComplete(
-        ofJobAt path: NodePath, on schedule: JobSchedule
+        ofJobAt path: NodePath, on schedule: JobSchedule, onWarning: (String) -> Void
     ) async throws(ZooKeeperError) -> Bool {
         let node = try path.appending(JobRecord.nodeName)
         guard let record = try JobRecord(try await getIfExists(node)?.data ?? [], at: node),
             let period = schedule.period(containing: Date().milliseconds)
         else { return false }
+        if let warning = record.warning(ifAheadOf: period) { onWarning(warning) }
         return !record.allowsAttempt(for: period.start, maximumAttempts: .max)
     }
 }

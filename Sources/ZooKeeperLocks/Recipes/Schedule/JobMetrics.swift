@@ -21,6 +21,12 @@ struct JobMetrics: Sendable {
         #endif
     }
 
+    func reportInterruption() {
+        #if MetricsSupport
+        gauges?.lastFailed.record(1)
+        #endif
+    }
+
     func report(_ record: JobRecord?) {
         #if MetricsSupport
         guard let gauges, let record else { return }

@@ -16,10 +16,10 @@ struct JobPolicy: Sendable {
     var awaitedFailure: (period: Int64, attempt: Int)?
 
     func decision(for period: Int64, given record: JobRecord?) -> Decision {
-        // A job that has never run has missed nothing.
-        guard let record else { return period >= startTime ? .run : .skip }
-        guard record.allowsAttempt(for: period, maximumAttempts: maximumAttempts) else { return .skip }
-        guard record.scheduled == period else { return period >= startTime || makesUpMissedPeriod ? .run : .skip }
+        guard record?.allowsAttempt(for: period, maximumAttempts: maximumAttempts) ?? true else { return .skip }
+        guard let record, record.scheduled == period else {
+            return period >= startTime || makesUpMissedPeriod ? .run : .skip
+        }
         // After a crash, the session timeout has already provided a delay.
         let hasWaited = awaitedFailure.map { $0 == (period, record.attempt) } ?? false
         return record.outcome == .failed && !hasWaited ? .delayRetry(after: record.attempt) : .run

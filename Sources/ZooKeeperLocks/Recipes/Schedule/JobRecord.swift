@@ -64,6 +64,15 @@ struct JobRecord: Hashable, Sendable, Codable {
         period > scheduled || period == scheduled && outcome != .succeeded && attempt < maximumAttempts
     }
 
+    /// Returns a warning if the recorded period is more than one period ahead of `period`, which ordinary clock skew
+    /// does not explain.
+    func warning(ifAheadOf period: JobPeriod) -> String? {
+        guard let end = period.end, scheduled > end else { return nil }
+        return "the job does not run, because it has already run for a period that starts in "
+            + "\((Date(milliseconds: scheduled).milliseconds - period.start) / 1000) s or less; check the clocks of its "
+            + "instances, and delete the znode '\(Self.nodeName)' under the job's path to run it sooner"
+    }
+
     /// Returns the record of this attempt after its body has ended.
     func finished(after duration: Duration, failure: String?) -> JobRecord {
         var record = self

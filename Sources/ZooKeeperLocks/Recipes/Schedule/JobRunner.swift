@@ -79,6 +79,7 @@ struct JobRunner: Sendable {
             // The wait may have lasted into another period, so decide again.
             let record = try await job.ledger.read(.whileHeld(lease))
             let next = decide(policy, record)
+            if let record, record.outcome == .running { reportInterruption(of: record) }
             guard case .attempt(let period) = next else { return next }
             return try await attempt(period, after: record, holding: lease, body)
         }
@@ -88,6 +89,7 @@ struct JobRunner: Sendable {
         metrics.report(record)
         let time = now
         guard let period = job.schedule.period(containing: time) else { return .waitForNextPeriod(after: time) }
+        if let warning = record?.warning(ifAheadOf: period) { log(.warning, "\(warning)") }
         return switch policy.decision(for: period.start, given: record) {
         case .run: .attempt(period)
         case .delayRetry(let attempt): .retry(period, failedAttempt: attempt, delays: 1)
@@ -127,6 +129,16 @@ struct JobRunner: Sendable {
         try await job.ledger.finish(attempt, failure: failure, holding: lease)
         // The next pass reads the record again, which also updates the metrics.
         return failure == nil ? .checkAgain : .retry(period, failedAttempt: number, delays: 2)
+    }
+
+    /// Reports an attempt that has no outcome although its runner no longer holds the lock.
+    private func reportInterruption(of record: JobRecord) {
+        metrics.reportInterruption()
+        let isLast = record.attempt >= job.options.maximumAttempts
+        log(
+            isLast ? .error : .warning,
+            "a scheduled job's runner crashed or lost its lock\(isLast ? ", and its period has no attempts left" : "")",
+            ["zookeeper.job.attempt": "\(record.attempt)", "zookeeper.job.owner": "\(record.owner)"])
     }
 
     /// Returns at `time`, or earlier if the task is cancelled, a shutdown begins or the session ends.

@@ -71,6 +71,7 @@ public struct ScheduledJob: Sendable {
     public init(
         _ path: NodePath, schedule: JobSchedule, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
+        let now = (options.clock?.now ?? Date()).milliseconds
         let problem: String? =
             if let problem = schedule.problem {
                 problem
@@ -78,8 +79,8 @@ public struct ScheduledJob: Sendable {
                 "maximumAttempts must be at least 1, but is \(options.maximumAttempts)"
             } else if options.retryDelay < .zero {
                 "retryDelay must not be negative, but is \(options.retryDelay)"
-            } else if schedule.next(after: options.clock?.now ?? Date()) == nil {
-                "the schedule has no date in the future; check its date components"
+            } else if schedule.next(after: now) == nil, schedule.period(containing: now) == nil {
+                "the schedule has no dates; check its date components"
             } else {
                 nil
             }

@@ -7,25 +7,27 @@ public import FoundationEssentials
 public import Foundation
 #endif
 
-/// A service that takes part in a scheduled job. See ``ScheduledJob/service(_:)``.
+/// A service that takes part in a scheduled job. See ``ScheduledJob/service(file:line:_:)``.
 public struct ScheduledService: Service {
     fileprivate let job: ScheduledJob
     fileprivate let body: @Sendable (Date, Lease) async throws -> Void
+    fileprivate let origin: (file: String, line: Int)
 
     /// Takes part in the job until the service group shuts down. A graceful shutdown lets a running body finish.
     ///
     /// - Throws: Any error thrown by ``ScheduledJob/run(isolation:file:line:_:)``.
-    public func run() async throws { try await job.run(body) }
+    public func run() async throws { try await job.run(file: origin.file, line: origin.line, body) }
 }
 
 extension ScheduledJob {
     /// Returns a service that you add to every instance's `ServiceGroup`, after the client.
     ///
-    /// - Parameter body: The work for one period, as in ``run(isolation:file:line:_:)``.
+    /// The parameters are the same as those of ``run(isolation:file:line:_:)``.
     public func service(
+        file: String = #fileID, line: Int = #line,
         _ body: @escaping @Sendable (_ scheduledTime: Date, Lease) async throws -> Void
     ) -> ScheduledService {
-        ScheduledService(job: self, body: body)
+        ScheduledService(job: self, body: body, origin: (file, line))
     }
 }
 #endif

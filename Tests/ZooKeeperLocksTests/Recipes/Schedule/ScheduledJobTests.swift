@@ -98,7 +98,7 @@ import MetricsTestKit
                 periods.append(period)
             }
         }
-        #expect(periods.all == (makesUp ? [60, 300, 360] : [60, 360]))
+        #expect(periods.all == (makesUp ? [0, 60, 300, 360] : [60, 360]))
     }
 
     @Test func completedPeriodsDoNotRunAgainAfterTheClockIsSetBack() async throws {
@@ -115,6 +115,27 @@ import MetricsTestKit
             periods.append(period)
         }
         #expect(periods.all.count == 1)
+    }
+
+    @Test func interruptedAttemptAndRecordFromTheFutureAreLogged() async throws {
+        let lines = Recorder<String>()
+        try await ensemble.with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+            // This schedule has ended, so `run` returns after one pass.
+            let past = JobSchedule.dates { _ in [Date(timeIntervalSince1970: 60)] }
+            let job = try client.schedule(path, on: past, options: .init(maximumAttempts: 2))
+            try await job.lock.withLock { _ = try await job.ledger.beginCurrentPeriod(of: past, holding: $0) }
+            try await job.run { _, _ in }
+            #expect(try await job.lastRun()?.attempt == 2)
+            #expect(lines.all.contains { $0.contains("runner crashed or lost its lock") })
+
+            let time = ManualTime(1)
+            let early = try client.schedule(path, every: .seconds(10), options: .init(clock: time.clock()))
+            let run = Task { try await early.run { _, _ in Issue.record("the job ran") } }
+            await time.advance(to: Date(timeIntervalSince1970: 2), sleepers: 1)
+            run.cancel()
+            try await run.value
+            #expect(lines.all.contains { $0.contains("has already run for a period that starts in 60 s") })
+        }
     }
 
     @Test func periodFarAheadOfTheServersClockIsNotRecorded() async throws {
