@@ -126,7 +126,7 @@ import MetricsTestKit
             try await job.lock.withLock { _ = try await job.ledger.beginCurrentPeriod(of: past, holding: $0) }
             try await job.run { _, _ in }
             #expect(try await job.lastRun()?.attempt == 2)
-            #expect(lines.all.contains { $0.contains("runner crashed or lost its lock") })
+            _ = try await lines.line(containing: "runner crashed or lost its lock")
 
             let time = ManualTime(1)
             let early = try client.schedule(path, every: .seconds(10), options: .init(clock: time.clock()))
@@ -134,7 +134,7 @@ import MetricsTestKit
             await time.advance(to: Date(timeIntervalSince1970: 2), sleepers: 1)
             run.cancel()
             try await run.value
-            #expect(lines.all.contains { $0.contains("has already run for a period that starts in 60 s") })
+            _ = try await lines.line(containing: "has already run for a period that starts in 60 s")
         }
     }
 
