@@ -38,17 +38,36 @@ extension Owner {
     }
 
     /// Returns the data that a contender writes into its znode.
-    static func record(_ configuration: QueueConfiguration, takesTurns: Bool = false) -> [UInt8] {
-        configuration.payload == nil
+    ///
+    /// - Parameter nodes: The znodes that its task already holds.
+    static func record(
+        _ configuration: QueueConfiguration, takesTurns: Bool = false, holding nodes: [NodePath]? = nil
+    ) -> [UInt8] {
+        var record =
+            configuration.payload == nil
             ? cachedRecord(label: configuration.label, takesTurns: takesTurns)
             : current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
+        if let nodes { add(nodes, to: &record) }
+        return record
     }
 
-    /// Returns the data that a contender writes into its znode if its task already holds `nodes`.
-    static func record(_ configuration: QueueConfiguration, holding nodes: [NodePath]) -> [UInt8] {
-        var owner = current(label: configuration.label, payload: configuration.payload)
-        owner.holding = nodes
-        return owner.data
+    /// Adds ``holding`` to an encoded record, so that a nested acquire can use the cached encoding too.
+    private static func add(_ nodes: [NodePath], to record: inout [UInt8]) {
+        let (quote, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "\\"))
+        // Replace the closing brace.
+        guard record.popLast() != nil else { return }
+        record += #","holding":["#.utf8
+        for (index, node) in nodes.enumerated() {
+            if index > 0 { record.append(UInt8(ascii: ",")) }
+            record.append(quote)
+            // A path contains no control characters, so only these two need an escape.
+            for byte in node.string.utf8 {
+                if byte == quote || byte == backslash { record.append(backslash) }
+                record.append(byte)
+            }
+            record.append(quote)
+        }
+        record += "]}".utf8
     }
 
     private static func tail(_ label: String?, _ takesTurns: Bool, _ pid: Int32) -> [UInt8] {

@@ -18,6 +18,14 @@ import ZooKeeper
         #expect(Owner(largest.data) == largest)
     }
 
+    @Test(arguments: [nil, [1, 2]] as [[UInt8]?]) func heldNodesRoundTrip(payload: [UInt8]?) throws {
+        let nodes = try [#"/a"b\c\"/lock-1"#, "/ü \u{2028}]}/lock-2"].map { try NodePath($0) }
+        let configuration = QueueConfiguration(label: "}", payload: payload)
+        let owner = try #require(Owner(Owner.record(configuration, holding: nodes)))
+        #expect(owner.holding == nodes)
+        #expect(owner.label == "}" && owner.payload == payload)
+    }
+
     @Test func currentRecordHasAHostAndProcessID() {
         let owner = Owner.current(label: nil)
         #expect(!owner.host.isEmpty)

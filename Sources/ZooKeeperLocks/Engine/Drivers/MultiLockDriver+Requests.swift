@@ -76,13 +76,12 @@ extension MultiLockDriver {
     private func create(_ uuid: String, _ entry: Entry) {
         let queueRequest = MultiLockMachine.MultiQueueRequest.create(uuid: uuid)
         var contents = nodeContents
-        contents.record = Owner.record(configuration)
+        contents.record = Owner.record(configuration, holding: nested?.holding)
         var request = queueRequest.request(on: paths, lockQueue.policy, contents)
-        if let nested {
-            // Every znode gets a copy of the record. Omit the list if it would make the transaction too large.
-            contents.record = Owner.record(configuration, holding: nested.holding)
-            let larger = queueRequest.request(on: paths, lockQueue.policy, contents)
-            if larger.validationError == nil { request = larger }
+        // Every znode gets a copy of the record. Omit the list of held locks if it makes the transaction too large.
+        if nested != nil, request.validationError != nil {
+            contents.record = Owner.record(configuration)
+            request = queueRequest.request(on: paths, lockQueue.policy, contents)
         }
         joinKeys(entry)
         let writes = entry.session.services.writes

@@ -48,12 +48,7 @@ extension QueueDriver {
 
     private func create(_ prefix: String, _ entry: Entry) {
         let policy = lockQueue.policy
-        let record =
-            if let nested {
-                Owner.record(configuration, holding: nested.holding)
-            } else {
-                Owner.record(configuration, takesTurns: takesTurns)
-            }
+        let record = Owner.record(configuration, takesTurns: takesTurns, holding: nested?.holding)
         let (expectsEmptyQueue, parentAttempts) = withCore { core in
             // Keep the record only for contenders that may write it again, because thousands of others may be waiting.
             if policy.isSemaphore || policy.claim == .write { core.driverState.record = record }
