@@ -101,7 +101,7 @@ extension CClientTransport {
     static func serverList(_ addresses: [String], after previous: (addresses: [String], count: Int)) -> [String] {
         let count = addresses.count
         guard count > 0 else { return [] }
-        func host(_ address: String) -> Substring { address[..<(address.lastIndex(of: ":") ?? address.endIndex)] }
+        func host(_ address: String) -> String { HostResolver.split(address).host }
         // Choose an odd length at which the pattern continues when the list wraps around.
         var length = count == 1 ? 1 : count == 2 ? 7 : count % 2 == 0 ? 3 * count - 1 : 3 * count
         let hosts = Set(addresses.map(host))

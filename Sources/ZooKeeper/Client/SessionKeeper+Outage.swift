@@ -79,7 +79,8 @@ extension SessionKeeper {
         guard configuration.tls == nil, let session = currentSession, session.epoch == 0,
             !core.withLock(\.hasFoundChroot)
         else { return }
-        let closed = failures.filter(\.isClosedByServer).map(\.server)
+        let probed = core.withLock { $0.outage?.probedServers ?? [] }
+        let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
         DetachedThread.start("zk-scout") { [self] in
             guard failures.count >= session.transport.network?.hosts.count ?? 0 else { return }
