@@ -24,7 +24,7 @@ struct Zklock: ParsableCommand {
             Specify the servers with --servers or ZKLOCK_SERVERS. The default is localhost:2181. For servers that \
             require TLS or SASL, see the options of any subcommand: zklock help run.
             """,
-        version: "zklock 0.3.0-dev",
+        version: "zklock 0.4.0-dev",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
             WaitCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self, ChangeCommand.self,
