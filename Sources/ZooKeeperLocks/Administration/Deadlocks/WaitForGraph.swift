@@ -5,33 +5,52 @@ import ZooKeeper
 /// A cycle alone does not prove a deadlock, because another holder of a semaphore may free enough permits. The graph is
 /// therefore reduced first: a contender can finish if it can be granted its lock, and so can every waiter that lists it
 /// in ``Owner/holding``. Anything unknown is assumed to finish, so missing data can hide a cycle but never create one.
+///
+/// The reduction is incremental. Each znode is admitted and removed at most once, however many cycles are broken.
 struct WaitForGraph {
     /// A contender. A multi-lock has several znodes, and any other contender has one.
     private struct Vertex {
+        /// Its znodes, as indices into `places`.
+        var places: [Int] = []
         /// The number of its znodes that are still blocked in their queues.
-        var blockedNodes = 0
+        var blockedPlaces = 0
         /// The contenders that list this one in their records.
         var nested: [Int] = []
+        /// The number of `nested` contenders that are stuck.
+        var stuckNested = 0
+        /// The contenders that this one lists in its record.
+        var enclosing: [Int] = []
+        /// The positions in `places` and `nested` before which nothing is blocked or stuck.
+        var (placeCursor, nestedCursor) = (0, 0)
         var hasLeft = false
     }
 
+    /// A znode in its queue.
     private struct Place {
         var entry: QueueEntry
         var vertex: Int
+        var queue: Int
         var isAdmitted = false
     }
 
+    /// A range of `places`.
     private struct Queue {
-        var places: ArraySlice<Place>
-        var permits: Int?
+        /// The first place whose contender has not left.
+        var head: Int
+        /// The first place that is blocked, or `end` if there is none.
+        var firstWaiter: Int
+        var end: Int
+        var occupancy: Occupancy
     }
 
     /// The combined claims of contenders that hold a lock together.
     private struct Occupancy {
-        private var claim: Claim?
+        /// The permit count of the semaphore. If it is unknown, it is assumed to be sufficient.
+        let total: Int?
+        var claim: Claim?
+        var holders = 0
 
-        /// - Parameter total: The permit count of the semaphore. If it is unknown, it is assumed to be sufficient.
-        func admits(_ other: Claim, of total: Int?) -> Bool {
+        func admits(_ other: Claim) -> Bool {
             switch (claim, other) {
             case (nil, _), (.read?, .read): true
             case (.permits(let taken)?, .permits(let count)): total.map { taken + count <= $0 } ?? true
@@ -40,8 +59,15 @@ struct WaitForGraph {
         }
 
         mutating func add(_ other: Claim) {
+            holders += 1
             guard case .permits(let taken)? = claim, case .permits(let count) = other else { return claim = other }
             claim = .permits(taken + count)
+        }
+
+        mutating func remove(_ other: Claim) {
+            holders -= 1
+            if case .permits(let taken)? = claim, case .permits(let count) = other { claim = .permits(taken - count) }
+            if holders == 0 { claim = nil }
         }
     }
 
@@ -52,13 +78,19 @@ struct WaitForGraph {
     }
 
     private var vertices: [Vertex] = []
+    private var places: [Place] = []
     private var queues: [Queue] = []
+    /// The contenders that can finish, but have not left their queues yet.
+    private var finishing: [Int] = []
+    /// The number of znodes and edges visited so far, by which tests measure the cost of a search.
+    private(set) var work = 0
 
-    private init(_ snapshots: [QueueSnapshot]) {
+    /// Creates the reduced graph.
+    init(_ snapshots: [QueueSnapshot]) {
         var indices: [Identity: Int] = [:]
         var listers: [Substring: [Int]] = [:]
         for snapshot in snapshots.sorted(by: { $0.path.string < $1.path.string }) {
-            var places: [Place] = []
+            let start = places.count
             for entry in snapshot.entries {
                 let identity = Identity(uuid: Self.uuid(of: entry.node), token: entry.fencingToken)
                 let index = indices[identity] ?? vertices.count
@@ -67,12 +99,21 @@ struct WaitForGraph {
                     vertices.append(Vertex())
                     for node in entry.owner?.holding ?? [] { listers[Self.uuid(of: node), default: []].append(index) }
                 }
-                vertices[index].blockedNodes += 1
-                places.append(Place(entry: entry, vertex: index))
+                vertices[index].places.append(places.count)
+                vertices[index].blockedPlaces += 1
+                places.append(Place(entry: entry, vertex: index, queue: queues.count))
             }
-            queues.append(Queue(places: places[...], permits: snapshot.permits))
+            queues.append(
+                Queue(head: start, firstWaiter: start, end: places.count, occupancy: Occupancy(total: snapshot.permits))
+            )
         }
-        for (identity, index) in indices { vertices[index].nested = listers[identity.uuid] ?? [] }
+        for (identity, index) in indices {
+            guard let nested = listers[identity.uuid] else { continue }
+            (vertices[index].nested, vertices[index].stuckNested) = (nested, nested.count)
+            for waiter in nested { vertices[waiter].enclosing.append(index) }
+        }
+        for queue in queues.indices { advance(queue) }
+        reduce()
     }
 
     /// Returns the part of a znode's name that identifies its contender, whatever chroot the path is relative to.
@@ -83,15 +124,7 @@ struct WaitForGraph {
 
     /// Returns the deadlocks among `snapshots`. A cycle that ends when an earlier one is broken is omitted.
     static func deadlocks(in snapshots: [QueueSnapshot]) -> [Deadlock] {
-        var graph = WaitForGraph(snapshots)
-        var deadlocks: [Deadlock] = []
-        while true {
-            graph.reduce()
-            guard let (deadlock, victim) = graph.cycle() else { return deadlocks }
-            deadlocks.append(deadlock)
-            // Breaking a lock cancels its body, which ends the waits inside it.
-            for index in [victim] + graph.stuckWaiters(inside: victim) { graph.vertices[index].hasLeft = true }
-        }
+        CycleSearch(WaitForGraph(snapshots)).deadlocks
     }
 
     /// Returns the deadlocks among the contenders that are in both reads.
@@ -109,86 +142,116 @@ struct WaitForGraph {
         return deadlocks(in: common)
     }
 
+    // MARK: Edges
+
+    /// The reason why a waiter is stuck.
+    struct Edge {
+        var wait: Deadlock.Wait
+        /// The vertex of the contender that blocks the waiter.
+        var blocker: Int
+        /// The stuck waiter that keeps the blocker from finishing. This is the blocker itself if it is waiting too.
+        var next: Int
+    }
+
+    var vertexIndices: Range<Int> { vertices.indices }
+
+    /// Returns whether the contender waits for a lock that it cannot be granted.
+    func isStuck(_ vertex: Int) -> Bool { !vertices[vertex].hasLeft && vertices[vertex].blockedPlaces > 0 }
+
+    /// Returns the edge from a stuck waiter to the contender nearest to the head that blocks it, or `nil` if `vertex`
+    /// is not stuck. This skips the waiters in between, which are only delayed by the cycle.
+    mutating func edge(from vertex: Int) -> Edge? {
+        work += 1
+        guard isStuck(vertex) else { return nil }
+        let waiter = firstBlockedPlace(of: vertex)
+        let queue = queues[waiter.queue]
+        let blocker = places[queue.occupancy.admits(waiter.entry.claim) ? queue.firstWaiter : queue.head]
+        return Edge(
+            wait: Deadlock.Wait(waiter: waiter.entry, blocker: blocker.entry), blocker: blocker.vertex,
+            next: isStuck(blocker.vertex) ? blocker.vertex : firstStuckWaiter(inside: blocker.vertex))
+    }
+
+    private mutating func firstBlockedPlace(of waiter: Int) -> Place {
+        while true {
+            work += 1
+            let place = places[vertices[waiter].places[vertices[waiter].placeCursor]]
+            guard place.isAdmitted else { return place }
+            vertices[waiter].placeCursor += 1
+        }
+    }
+
+    /// Every holder in the reduced graph has such a waiter, because it would otherwise have left.
+    private mutating func firstStuckWaiter(inside holder: Int) -> Int {
+        while true {
+            work += 1
+            let waiter = vertices[holder].nested[vertices[holder].nestedCursor]
+            if isStuck(waiter) { return waiter }
+            vertices[holder].nestedCursor += 1
+        }
+    }
+
     // MARK: Reduction
 
-    private func stuckWaiters(inside holder: Int) -> [Int] {
-        vertices[holder].nested.filter { !vertices[$0].hasLeft && vertices[$0].blockedNodes > 0 }
+    /// Removes a holder as breaking its lock would, and then every contender that can finish as a result.
+    mutating func `break`(_ holder: Int) {
+        // Breaking a lock cancels its body, which ends the waits inside it.
+        finishing += [holder] + vertices[holder].nested.filter(isStuck)
+        reduce()
     }
 
     /// Removes every contender that can finish.
     private mutating func reduce() {
-        var hasChanged = true
-        while hasChanged {
-            hasChanged = false
-            for index in queues.indices where advance(index) { hasChanged = true }
-            queues.removeAll { $0.places.isEmpty }
+        while !finishing.isEmpty {
+            // A queue must not admit a cancelled waiter, so all contenders of a round leave before any queue advances.
+            let round = finishing
+            finishing = []
+            var changed: [Int] = []
+            for vertex in round where !vertices[vertex].hasLeft {
+                if isStuck(vertex) { endWait(of: vertex) }
+                vertices[vertex].hasLeft = true
+                for index in vertices[vertex].places {
+                    let place = places[index]
+                    if place.isAdmitted { queues[place.queue].occupancy.remove(place.entry.claim) }
+                    changed.append(place.queue)
+                }
+            }
+            for queue in changed { advance(queue) }
         }
     }
 
-    /// Serves one queue up to its first blocked contender, and returns whether any contender made progress.
-    private mutating func advance(_ queue: Int) -> Bool {
-        var occupancy = Occupancy()
-        var hasChanged = false
-        for position in queues[queue].places.indices {
-            let place = queues[queue].places[position]
-            if vertices[place.vertex].hasLeft { continue }
-            guard occupancy.admits(place.entry.claim, of: queues[queue].permits) else { break }
-            if !place.isAdmitted {
-                queues[queue].places[position].isAdmitted = true
-                vertices[place.vertex].blockedNodes -= 1
-                hasChanged = true
+    /// Serves one queue up to its first blocked contender.
+    private mutating func advance(_ index: Int) {
+        work += 1
+        var queue = queues[index]
+        while queue.firstWaiter < queue.end {
+            work += 1
+            let place = places[queue.firstWaiter]
+            if !vertices[place.vertex].hasLeft {
+                guard queue.occupancy.admits(place.entry.claim) else { break }
+                queue.occupancy.add(place.entry.claim)
+                places[queue.firstWaiter].isAdmitted = true
+                vertices[place.vertex].blockedPlaces -= 1
+                if !isStuck(place.vertex) { endWait(of: place.vertex) }
+                finishIfPossible(place.vertex)
             }
-            if vertices[place.vertex].blockedNodes == 0, stuckWaiters(inside: place.vertex).isEmpty {
-                vertices[place.vertex].hasLeft = true
-                hasChanged = true
-            } else {
-                occupancy.add(place.entry.claim)
-            }
+            queue.firstWaiter += 1
         }
-        while let head = queues[queue].places.first, vertices[head.vertex].hasLeft {
-            queues[queue].places.removeFirst()
+        while queue.head < queue.end, vertices[places[queue.head].vertex].hasLeft {
+            work += 1
+            queue.head += 1
         }
-        return hasChanged
+        queues[index] = queue
     }
 
-    // MARK: Cycles
-
-    /// Returns, for each stuck waiter, its place and that of the contender nearest to the head that blocks it. This
-    /// skips the waiters in between, which are only delayed by the cycle.
-    private func blockers() -> [Int: (waiter: Place, blocker: Place)] {
-        var blockers: [Int: (waiter: Place, blocker: Place)] = [:]
-        for queue in queues {
-            let places = queue.places.filter { !vertices[$0.vertex].hasLeft }
-            guard let firstWaiter = places.firstIndex(where: { !$0.isAdmitted }) else { continue }
-            var occupancy = Occupancy()
-            for place in places[..<firstWaiter] { occupancy.add(place.entry.claim) }
-            for place in places[firstWaiter...] where blockers[place.vertex] == nil {
-                let fitsWithHolders = occupancy.admits(place.entry.claim, of: queue.permits)
-                blockers[place.vertex] = (place, places[fitsWithHolders ? firstWaiter : 0])
-            }
+    private mutating func endWait(of waiter: Int) {
+        for holder in vertices[waiter].enclosing {
+            vertices[holder].stuckNested -= 1
+            finishIfPossible(holder)
         }
-        return blockers
     }
 
-    /// Returns one cycle of the reduced graph and the vertex of its victim, or `nil` if no contender is stuck.
-    private func cycle() -> (Deadlock, victim: Int)? {
-        let blockers = blockers()
-        var visited: Set<Int> = []
-        for start in blockers.keys.sorted() {
-            // Every stuck waiter leads to another one, so the walk ends in a cycle.
-            var walk: [Int] = []
-            var next: Int? = start
-            while let current = next, visited.insert(current).inserted, let blocker = blockers[current]?.blocker {
-                walk.append(current)
-                next = blockers[blocker.vertex] != nil ? blocker.vertex : stuckWaiters(inside: blocker.vertex).first
-            }
-            let steps = walk.drop { $0 != next }.compactMap { blockers[$0] }
-            // Breaking a waiter would not help, because it rejoins the queue.
-            let holders = steps.map(\.blocker).filter { blockers[$0.vertex] == nil }
-            guard let victim = holders.max(by: { $0.entry.fencingToken < $1.entry.fencingToken }) else { continue }
-            let waits = steps.map { Deadlock.Wait(waiter: $0.waiter.entry, blocker: $0.blocker.entry) }
-            return (Deadlock(waits: waits, victim: victim.entry), victim.vertex)
-        }
-        return nil
+    private mutating func finishIfPossible(_ vertex: Int) {
+        work += 1
+        if vertices[vertex].blockedPlaces == 0, vertices[vertex].stuckNested == 0 { finishing.append(vertex) }
     }
 }

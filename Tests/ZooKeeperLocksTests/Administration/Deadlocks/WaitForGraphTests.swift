@@ -21,6 +21,10 @@ import ZooKeeper
     }
 
     private func queue(_ path: String, permits: Int? = nil, _ members: Member...) throws -> QueueSnapshot {
+        try queue(path, permits: permits, members)
+    }
+
+    private func queue(_ path: String, permits: Int? = nil, _ members: [Member]) throws -> QueueSnapshot {
         let path = try NodePath(path)
         let entries = try members.map { member in
             var owner = Owner(host: "host", pid: 1, entered: 0)
@@ -94,5 +98,75 @@ import ZooKeeper
         #expect(WaitForGraph.deadlocks(in: [a, b], confirmedBy: [a, longer]).count == 1)
         #expect(cycles(a, replaced).count == 1)
         #expect(WaitForGraph.deadlocks(in: [a, b], confirmedBy: [a, replaced]).isEmpty)
+    }
+
+    /// Ways in which the number of cycles, or the number of waiters that depend on each other, can grow.
+    enum Shape: CaseIterable {
+        /// Independent pairs of tasks that take two locks in opposite orders.
+        case pairs
+        /// A chain of nested waits that ends at a running holder, and that unwinds against the order of the paths.
+        case chain
+        /// Readers of one lock, each in a cycle with a writer that waits for that lock.
+        case readers
+        /// The same with the holders of a semaphore.
+        case permits
+        /// One holder with many nested waits, each in a cycle of its own.
+        case oneHolder
+        /// The same behind a long chain of waiters that are only delayed by the cycles.
+        case chainToOneHolder
+    }
+
+    /// Returns queues of the given shape, in which the number of contenders is proportional to `size`.
+    private func queues(_ shape: Shape, size: Int) throws -> [QueueSnapshot] {
+        let range = 1...size
+        func number(_ group: Int, _ index: Int) -> Int { group * 10_000 + index }
+        func path(_ prefix: String, _ index: Int) -> String { "/\(prefix)\(10_000 + index)" }
+        func chain(endingInside last: Int) throws -> [QueueSnapshot] {
+            try range.map { index in
+                let holder = index == size ? last : number(5, index)
+                return try queue(
+                    path("a", index), Member(holder), Member(number(6, index), holding: [number(5, index - 1)]))
+            }
+        }
+        // Each holder in these queues blocks a waiter that is nested inside `outer`.
+        func spokes(inside outer: (Int) -> Int) throws -> [QueueSnapshot] {
+            try range.map {
+                try queue(path("c", $0), Member(number(2, $0)), Member(number(3, $0), holding: [outer($0)]))
+            }
+        }
+        func hub(_ holders: [Member], waiting claim: Claim, permits: Int? = nil) throws -> [QueueSnapshot] {
+            [
+                try queue(
+                    "/b", permits: permits,
+                    holders + range.map { Member(number(4, $0), claim, holding: [number(2, $0)]) })
+            ]
+        }
+        switch shape {
+        case .pairs:
+            return try spokes { number(1, $0) }
+                + range.map {
+                    try queue(path("b", $0), Member(number(1, $0)), Member(number(4, $0), holding: [number(2, $0)]))
+                }
+        case .chain: return try chain(endingInside: 1)
+        case .readers:
+            return try spokes { number(1, $0) } + hub(range.map { Member(number(1, $0), .read) }, waiting: .write)
+        case .permits:
+            return try spokes { number(1, $0) }
+                + hub(range.map { Member(number(1, $0), .permits(1)) }, waiting: .permits(size), permits: size)
+        case .oneHolder: return try spokes { _ in 1 } + hub([Member(1)], waiting: .exclusive)
+        case .chainToOneHolder:
+            return try chain(endingInside: 2) + spokes { _ in 1 }
+                + hub([Member(1), Member(3, holding: [2])], waiting: .exclusive)
+        }
+    }
+
+    @Test(arguments: Shape.allCases) func workGrowsInProportionToTheNumberOfContenders(shape: Shape) throws {
+        func work(size: Int) throws -> Int {
+            let search = CycleSearch(WaitForGraph(try queues(shape, size: size)))
+            #expect(search.deadlocks.count == (shape == .chain ? 0 : size))
+            return search.graph.work
+        }
+        let (small, large) = (try work(size: 25), try work(size: 200))
+        #expect(small >= 25 && large <= 9 * small)
     }
 }
