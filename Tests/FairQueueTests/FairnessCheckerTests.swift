@@ -182,10 +182,14 @@ struct FairnessCheckerTests {
         #expect(!verdict.tokensRising)
     }
 
-    /// A checker that compared every pair of turns would take minutes.
+    /// The checker must not compare every pair of turns.
     @Test(.cpuBound) func longHistoryIsCheckedQuickly() {
+        expectLinearCost(upTo: 50_000, checkFairHistory)
+    }
+
+    private func checkFairHistory(turns: Int) {
         var builder = HistoryBuilder()
-        for turn in 0..<50_000 {
+        for turn in 0..<turns {
             builder.turn(
                 turn % 100 + 1,
                 Int64(turn),
@@ -194,8 +198,6 @@ struct FairnessCheckerTests {
                 released: turn * 10 + 9
             )
         }
-        let start = ContinuousClock.now
         #expect(FairnessChecker.verdict(on: builder.events) == FairnessChecker.Verdict())
-        #expect(ContinuousClock.now - start < .seconds(60))
     }
 }

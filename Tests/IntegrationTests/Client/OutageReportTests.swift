@@ -55,10 +55,4 @@ import ZooKeeperTestKit
             #expect(lines.all.count { $0.hasPrefix("warning") && $0.contains("overloaded") } == 1, "\(lines.all)")
         }
     }
-
-    private func flushLog() async {
-        let isWritten = Promise<Void>()
-        LogRouter.shared.write { isWritten.resolve(()) }
-        await isWritten.value()
-    }
 }

@@ -88,7 +88,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func nodesReleasedWhileDisconnectedAreDeletedAfterReconnect() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200)))
+    func nodesReleasedWhileDisconnectedAreDeletedAfterReconnect() async throws {
         try await TestServer.with { server in
             try await ZooKeeperClient.with(.toleratingRestarts(server.connectString)) { client in
                 let lock = try client.lock("/lock")

@@ -34,7 +34,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func connectionFailureExitsWith125() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
+    func connectionFailureExitsWith125() async throws {
         let zklock = try Zklock(.quiet("127.0.0.1:1"))
         let ended = try await zklock.run(["run", "--timeout", "1s", "/x", "--", "true"])
         #expect(ended.status == 125)
@@ -89,7 +90,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func tryOnAHeldLockFailsImmediately() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
+    func tryOnAHeldLockFailsImmediately() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in
@@ -114,7 +116,8 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func timeoutMessageIdentifiesTheHolder() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
+    func timeoutMessageIdentifiesTheHolder() async throws {
         try await SharedServer.withRoot { configuration in
             let zklock = try Zklock(configuration)
             try await ZooKeeperClient.with(configuration) { client in

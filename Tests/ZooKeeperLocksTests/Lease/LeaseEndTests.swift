@@ -65,6 +65,7 @@ import Darwin
             try await ensemble.reconnect(client)
             try await expectNoChildren(at: NodePath("/table"), client)
         }
+        await flushLog()
         #expect(!lines.all.contains { $0.contains(Self.overrunMessage) }, "\(lines.all)")
     }
 
@@ -169,6 +170,7 @@ import Darwin
                 // Wait for longer than a body is given to stop.
                 try await Task.sleep(for: .seconds(2))
             }
+            await flushLog()
             #expect(!lines.all.contains { $0.contains(LeaseEndTests.overrunMessage) }, "\(lines.all)")
         }
     }

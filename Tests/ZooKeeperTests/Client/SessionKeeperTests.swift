@@ -56,7 +56,8 @@ import ZooKeeperTestKit
     }
 
     /// The C client stores every credential that it is given and resends all of them on each reconnect.
-    @Test func acceptedCredentialIsNotSentAgain() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(1000)))
+    func acceptedCredentialIsNotSentAgain() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
             let credential = Credential.digest(user: "shop", password: "secret")

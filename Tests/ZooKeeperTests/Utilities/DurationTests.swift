@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import ZooKeeper
@@ -21,7 +22,7 @@ import Testing
     }
 
     /// Timers still fire in order when another timer's deadline is too distant for the kernel to represent.
-    @Test(.timeLimit(.minutes(5)), arguments: [Duration.seconds(Int64.max), .seconds(Int64.max) * 2])
+    @Test(.lightweight, arguments: [Duration.seconds(Int64.max), .seconds(Int64.max) * 2])
     func extremeDeadlinesDoNotBlockOtherTimers(duration: Duration) async {
         let never = TimerThread.shared.schedule(at: .now + duration) { Issue.record("fired") }
         let fired = Promise<Void>()

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
 @testable import lock_service
 
 /// How lock-service identifies claims, reads requests, and reports losses.
-@Suite(.timeLimit(.minutes(2))) struct LockServiceClaimTests {
+@Suite(.hangLimit) struct LockServiceClaimTests {
     @Test func claimUnderAnotherLockNameIsNotFound() async throws {
         try await ServiceInstance.withTwo { first, second in
             let holder = try await first.api.claim("aa")

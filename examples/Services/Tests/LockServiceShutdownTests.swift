@@ -8,7 +8,7 @@ import ZooKeeperTestKit
 @testable import lock_service
 
 /// A shutdown of a lock-service instance keeps the promises that it made with `certainFor`.
-@Suite(.timeLimit(.minutes(2))) struct LockServiceShutdownTests {
+@Suite(.hangLimit) struct LockServiceShutdownTests {
     @Test(arguments: [false, true]) func lockIsKeptUntilThePromisedTimeHasPassed(isCancelled: Bool) async throws {
         try await ServiceInstance.withTwo(sessionTimeout: .seconds(6)) { first, second in
             let holder = try await first.api.claim("deploy")

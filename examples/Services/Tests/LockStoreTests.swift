@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 @testable import lock_service
 
 /// Where lock-service stores its queues.
-@Suite(.timeLimit(.minutes(2))) struct LockStoreTests {
+@Suite(.hangLimit) struct LockStoreTests {
     private func withClients(_ body: (LockStore, ZooKeeperClient) async throws -> Void) async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(3))
         let first = try await ensemble.connect(MemoryEnsemble.configuration)

@@ -9,7 +9,7 @@ import ZooKeeperTestKit
 @testable import soak
 
 /// Shuts down one of two soak workers while it holds locks that the other one waits for.
-@Suite(.timeLimit(.minutes(2))) struct SoakShutdownTests {
+@Suite(.hangLimit) struct SoakShutdownTests {
     @Test(arguments: Shutdown.Kind.allCases, [false, true])
     func checkerReportsAnOverlapOnlyIfTheClientClosesEarly(kind: Shutdown.Kind, closesEarly: Bool) async throws {
         try await ExampleEnvironment.with(servers: MemoryEnsemble.configuration.servers) { environment in

@@ -106,7 +106,8 @@ import ZooKeeperTestKit
         _ = await holder.result
     }
 
-    @Test func explicitCloseDoesNotWaitForAStoppingBody() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(1000)))
+    func explicitCloseDoesNotWaitForAStoppingBody() async throws {
         let client = try await MemoryEnsemble().connect()
         let work = SlowToStop()
         let holder = Task { try await client.lock("/lock").withLock { _ in try await work.run() } }

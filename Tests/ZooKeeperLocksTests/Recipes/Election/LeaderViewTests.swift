@@ -4,7 +4,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-@Suite(.lightweight, .timeLimit(.minutes(1))) struct LeaderViewTests {
+@Suite(.lightweight) struct LeaderViewTests {
     @Test func viewIsStaleFromADisconnectionUntilTheElectionIsReadAgain() async throws {
         let ensemble = MemoryEnsemble()
         let (candidate, observer) = (try await ensemble.connect(), try await ensemble.connect())

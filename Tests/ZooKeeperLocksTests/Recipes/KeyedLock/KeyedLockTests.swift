@@ -140,6 +140,7 @@ import ZooKeeperTestKit
             try await client.create(orders.path, acl: [acl])
             for key in ["a", "b"] { try await orders.withLock(key) { _ in } }
         }
+        await flushLog()
         #expect(lines.all.count { $0.contains("the 'delete' permission") } == 1)
     }
 

@@ -11,7 +11,7 @@ import CoreMetrics
 import MetricsTestKit
 #endif
 
-@Suite(.lightweight, .timeLimit(.minutes(5))) struct ScheduledJobTests {
+@Suite(.lightweight) struct ScheduledJobTests {
     private struct Failure: Error {}
     private typealias Body = @Sendable (_ period: Int, _ instance: Int, ZooKeeperClient) async throws -> Void
 

@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 import ZooKeeperTestKit
 
@@ -40,9 +41,13 @@ import ZooKeeperTestKit
     }
 
     /// Covers a short queue, and a long one in which thousands of contenders search for their znodes, as they do after
-    /// a connection loss. If each one scanned all names, the test would take minutes.
-    @Test(.timeLimit(.minutes(1)), arguments: [3, 20_000])
-    func lookupByUUIDFindsEachContendersNodes(count: Int) throws {
+    /// a connection loss. They must not each scan all names.
+    @Test(.cpuBound) func lookupByUUIDFindsEachContendersNodes() {
+        lookUpEachContender(count: 3)
+        expectLinearCost(upTo: 20_000, lookUpEachContender)
+    }
+
+    private func lookUpEachContender(count: Int) {
         func uuid(_ index: Int) -> String { "00000000-1111-2222-3333-" + String(100_000_000_000 + index) }
         func name(_ number: Int, _ index: Int) -> String {
             ContenderName.prefix(uuid: uuid(index)) + String(String(10_000_000_000 + number).dropFirst())
@@ -54,10 +59,14 @@ import ZooKeeperTestKit
         #expect(queue.contenders(of: uuid(0)).isEmpty)
     }
 
-    /// After a reconnect, every waiter of a semaphore evaluates its position. If each one counted all contenders ahead,
-    /// the test would take minutes.
-    @Test(.timeLimit(.minutes(1))) func grantConditionScalesToLongSemaphoreQueue() throws {
-        let names = (1...20_000).map {
+    /// After a reconnect, every waiter of a semaphore evaluates its position. They must not each count all contenders
+    /// ahead.
+    @Test(.cpuBound) func grantConditionScalesToLongSemaphoreQueue() {
+        expectLinearCost(upTo: 20_000, evaluateEachWaiter)
+    }
+
+    private func evaluateEachWaiter(count: Int) {
+        let names = (1...count).map {
             "_c_00000000-1111-2222-3333-444455556666-permits-1-" + String(10_000_000_000 + $0).dropFirst()
         }
         let queue = QueueListing(names)
