@@ -31,6 +31,11 @@ struct Journal: Sendable {
     /// Records that the worker has started to shut down.
     func write(shutdown: Shutdown.Kind) { write("- shutdown \(shutdown.rawValue)") }
 
+    func write(_ observation: Observation) {
+        guard let json = try? JSONEncoder().encode(observation) else { return }
+        write("- observed \(String(decoding: json, as: UTF8.self))")
+    }
+
     private func write(_ text: String) {
         let line = "\((ContinuousClock.now - start).nanoseconds) \(text)\n"
         _ = line.withCString { Foundation.write(descriptor, $0, strlen($0)) }
@@ -44,6 +49,7 @@ struct JournalLine {
         case paused(Duration)
         case waited(Duration, contender: String)
         case shutdown(Shutdown.Kind)
+        case observed(Observation)
     }
 
     var time: ContinuousClock.Instant
@@ -57,6 +63,10 @@ struct JournalLine {
         if fields[1] == "-", fields[2] == "shutdown" {
             guard let kind = Shutdown.Kind(rawValue: String(fields[3])) else { return nil }
             content = .shutdown(kind)
+        } else if fields[1] == "-", fields[2] == "observed" {
+            let json = Data(line[fields[3].startIndex...].utf8)
+            guard let observation = try? JSONDecoder().decode(Observation.self, from: json) else { return nil }
+            content = .observed(observation)
         } else if fields[1] == "-" {
             guard let length = Int64(fields[3]).map(Duration.nanoseconds) else { return nil }
             switch (fields[2], fields.count) {

@@ -1,5 +1,6 @@
 /// The znode paths that the workers contend for.
 enum Paths {
+    static let root = "/soak"
     static let lock = "/soak/lock"
     static let turns = "/soak/turns"
     static let readWrite = "/soak/read-write"
@@ -15,6 +16,27 @@ enum Paths {
     static let claimed = "/soak/claims/claims"
     static let items = (1...20).map { "item-\($0)" }
     static let results = "/soak/results"
+    /// The lock with guarded writes that all workers contend for.
+    static let guarded = "/soak/guarded/shared"
+    /// The znode that guarded transactions write.
+    static let guardedData = "/soak/guarded/data"
+    /// The keyed lock that keeps a client busy while it hands over a guarded lock.
+    static let busy = "/soak/guarded/busy"
+    /// The keyed lock on which `withLocks` competes with single keys.
+    static let keySet = "/soak/key-set"
+    static let setKeys = (100..<400).map { "\($0)" }
+    /// The keys of the set whose holds are recorded. They include the first key, which is the path of the set's lease.
+    static let checkedSetKeys = setKeys.prefix(8)
+    static let overload = "/soak/overload"
+    static let job = "/soak/job"
+    /// The persistent child of ``job`` that contains the job's record.
+    static let jobRecord = "/soak/job/schedule"
+
+    /// Returns the lock with guarded writes that only one worker uses.
+    static func guarded(of worker: Int) -> String { "/soak/guarded/worker-\(worker)" }
+
+    /// Returns whether a multi-lock uses the path. It can wait for another path while this one is free.
+    static func hasMultiLock(_ path: String) -> Bool { accounts.contains(path) || path.hasPrefix(keySet) }
 
     /// Returns the keys from which a worker chooses its bursts.
     static func burstKeys(of worker: Int) -> [String] { (1...64).map { "worker-\(worker)-\($0)" } }

@@ -23,8 +23,9 @@ struct Run: Sendable {
         let assignments = (1...soak.workers).map {
             WorkerAssignment(
                 environment: environment, number: $0, seed: soak.seed, start: start, end: end,
-                disabledRule: soak.leaveOut,
-                directory: directory)
+                disabledRule: soak.leaveOut, directory: directory,
+                workloads: Workload.allCases.filter(soak.workloads.contains), locksKeySet: $0 == soak.workers,
+                overloadCalls: $0 == 1 ? soak.overload : 0)
         }
         let record = Record()
         try await ProcessPool.with(WorkerCommand.name, assignments) {
@@ -78,7 +79,8 @@ struct Run: Sendable {
         let writes = try ledger.writes()
         checker.add(writes)
         verdict.refusedWrites = writes.count { !$0.isAccepted }
-        verdict.violations = try ledger.lostUpdates() + ledger.conflictingResults()
+        verdict.violations = try ledger.lostUpdates() + ledger.conflictingResults() + checker.observations.violations
+        verdict.workloads = checker.observations.statistics
         for worker in 1...soak.workers where !record.finished.contains(worker) {
             verdict.violations.append(
                 "worker \(worker) was still holding or waiting for a lock \(Self.drainTimeout) after the last fault ended"
@@ -87,8 +89,7 @@ struct Run: Sendable {
         for path in checker.paths {
             guard let history = checker.verdict(on: path) else { continue }
             verdict.add(history, checker.stops(in: history, on: path))
-            // A multi-lock can wait for one account while the other is free, so gaps are expected on these paths.
-            if !Paths.accounts.contains(path) {
+            if !Paths.hasMultiLock(path) {
                 verdict.longestGap = max(verdict.longestGap, history.longestGap.seconds)
             }
             for violation in history.violations where !checker.isExcused(violation, on: path) {
@@ -115,7 +116,10 @@ struct Run: Sendable {
             let deadline = ContinuousClock.now + environment.sessionTimeout * 2
             for path in paths {
                 repeat {
-                    left[path] = try await client.childrenIfExists(NodePath(path)).flatMap { $0.isEmpty ? nil : $0 }
+                    left[path] = try await client.childrenIfExists(NodePath(path)).flatMap { names in
+                        let contenders = names.filter { "\(path)/\($0)" != Paths.jobRecord }
+                        return contenders.isEmpty ? nil : contenders
+                    }
                     if left[path] != nil { try await Task.sleep(for: .milliseconds(200)) }
                 } while left[path] != nil && .now < deadline
             }

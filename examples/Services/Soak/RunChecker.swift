@@ -21,6 +21,7 @@ struct RunChecker {
     private(set) var shutdowns: [Shutdown.Kind: Int] = [:]
     /// The holders that finished their work while their worker was shutting down.
     private(set) var holdersInShutdown: [LockHistory.Contender: Shutdown.Kind] = [:]
+    private(set) var observations = ObservationChecker()
     private let start: ContinuousClock.Instant
 
     init(start: ContinuousClock.Instant) { self.start = start }
@@ -51,12 +52,14 @@ struct RunChecker {
             pauses[process, default: []].append((line.time - length)..<line.time)
         }
         var shutdown: Shutdown.Kind?
+        var observed: [Observation] = []
         for line in lines {
             switch line.content {
             case .shutdown(let kind):
                 shutdown = kind
                 shutdowns[kind, default: 0] += 1
             case .paused: break
+            case .observed(let observation): observed.append(observation)
             case .waited(let length, let contender): waits[contender] = length
             case .happened(let path, var kind):
                 // The process was paused between the grant and this line, and the lease expired during the pause.
@@ -77,6 +80,7 @@ struct RunChecker {
                 }
             }
         }
+        observations.add(observed, of: process, wasKilled: killed != nil)
         guard let killed else { return }
         for (contender, paths) in open {
             for path in paths { histories[path, default: LockHistory()].add(.crashed(contender), at: killed) }
@@ -110,6 +114,7 @@ struct RunChecker {
             }
         }
         for (path, names) in left { for name in names { existing["\(path)/\(name)"] = nil } }
+        existing[Paths.jobRecord] = nil
         var lost: [String: ContinuousClock.Instant] = [:]
         for (node, instant) in existing {
             guard let path = Self.parent(of: node), histories[path] != nil else { continue }

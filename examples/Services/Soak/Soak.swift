@@ -30,6 +30,12 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(help: "The number of worker processes.")
     var workers = 4
 
+    @Option(parsing: .upToNextOption, help: "Run only these workloads.")
+    var workloads: [Workload] = Workload.allCases
+
+    @Option(help: "The number of concurrent calls in each overload burst.")
+    var overload = 5000
+
     @Option(parsing: .upToNextOption, help: "Inject only these kinds of faults.")
     var faults: [Fault] = Fault.allCases
 
@@ -55,6 +61,9 @@ struct Soak: AsyncParsableCommand, Sendable {
         }
         guard (1...32).contains(workers) else {
             throw ValidationError("--workers \(workers): must be between 1 and 32")
+        }
+        guard (1...100_000).contains(overload) else {
+            throw ValidationError("--overload \(overload): must be between 1 and 100000")
         }
         if let length, !length.isFinite || !(0.001...600).contains(length) {
             throw ValidationError("--length \(length): must be between 0.001 and 600")

@@ -34,6 +34,7 @@ struct Verdict: Report.Event {
     var groupedTransactions = 0
     /// How often the path of a key was created after it had been deleted.
     var recreatedKeyPaths = 0
+    var workloads = ObservationChecker.Statistics()
     /// The directory with the workers' journals and the database, if there is a violation.
     var journals: String?
 
@@ -43,6 +44,11 @@ struct Verdict: Report.Event {
         let margin = smallestMargin.map {
             ", \(expiredHolders) of them at least \($0) s before their session expired"
         }
+        lines.append(
+            "workloads: \(workloads.guardedWrites) guarded writes, \(workloads.rejectedGuardedWrites) late ones rejected, "
+                + "\(workloads.keySetGrants) key set grants with at most \(workloads.mostOvertakes) overtakes, "
+                + "\(workloads.overloadGrants) grants in overload bursts, \(workloads.completedPeriods) job periods "
+                + "completed, \(workloads.inspections) open sessions inspected")
         lines.append(
             "keyed locks: \(groupedTransactions) grouped transactions, \(recreatedKeyPaths) key paths recreated")
         lines.append(

@@ -1,3 +1,4 @@
+import ExampleSupport
 import Foundation
 import ServiceLifecycle
 import Synchronization
@@ -16,12 +17,13 @@ struct Work: Service {
     let pauses: PauseDetector
     let shutdown: Shutdown
     let assignment: WorkerAssignment
+    let singleKeyGrants = SingleKeyGrants()
 
     private static let attempts = Atomic(0)
 
-    func run() async {
+    func run() async throws {
         await withTaskGroup { group in
-            for (name, job) in jobs {
+            for (name, job) in assignment.workloads.flatMap(jobs(of:)) {
                 group.addTask {
                     var random = SeededGenerator(seed: assignment.seed(of: name))
                     while ContinuousClock.now < assignment.end, !Task.isCancelled, !Task.isShuttingDownGracefully {
@@ -36,17 +38,29 @@ struct Work: Service {
                 }
             }
         }
+        guard !shutdown.hasBegun else { return }
+        let inspection = SessionInspection(client: client, patience: assignment.environment.sessionTimeout * 3)
+        journal.write(.inspection(leftovers: try await inspection.leftovers(under: NodePath(Paths.root))))
     }
 
     private typealias Job = @Sendable (inout SeededGenerator) async throws -> Void
 
-    private var jobs: [(name: String, Job)] {
-        [
-            ("lock 1", lock), ("lock 2", lock), ("queue", queue), ("turns 1", turns), ("turns 2", turns),
-            ("reader", reader), ("writer", writer), ("permits", permits), ("two locks", twoLocks), ("stripes", stripes),
-            ("election", election), ("claims", claims), ("result", result), ("key 1", sharedKey),
-            ("key 2", sharedKey), ("burst", burst),
-        ]
+    private func jobs(of workload: Workload) -> [(name: String, Job)] {
+        switch workload {
+        case .recipes:
+            [
+                ("lock 1", lock), ("lock 2", lock), ("queue", queue), ("turns 1", turns), ("turns 2", turns),
+                ("reader", reader), ("writer", writer), ("permits", permits), ("two locks", twoLocks),
+                ("stripes", stripes),
+                ("election", election), ("claims", claims), ("result", result), ("key 1", sharedKey),
+                ("key 2", sharedKey), ("burst", burst),
+            ]
+        case .guardedWrites: [("guard", guardedWrite)]
+        case .keySet where assignment.locksKeySet: [("key set", wholeKeySet), ("single key", singleKeyOfSet)]
+        case .keySet: (1...4).map { ("single key \($0)", singleKeyOfSet) }
+        case .overload: assignment.overloadCalls > 0 ? [("overload", overload)] : []
+        case .scheduledJob: [("job", scheduledJob), ("job record", jobRecord)]
+        }
     }
 
     private var options: DistributedLock.Options { assignment.disabledRule?.options ?? .init() }
@@ -209,7 +223,7 @@ struct Work: Service {
         try await attempt(paths, permits: permits, isCounted: isCounted, for: holdLength(&random), acquire)
     }
 
-    private func attempt(
+    func attempt(
         _ paths: [String], permits: Int = 1, isCounted: Bool = true, for length: Duration,
         _ acquire: (_ body: (Lease) async -> Void) async throws -> Void
     ) async throws {
@@ -274,7 +288,7 @@ struct Work: Service {
     }
 
     /// Returns a hold time that is usually a few milliseconds, but occasionally long enough to span a fault.
-    private func holdLength(_ random: inout SeededGenerator) -> Duration {
+    func holdLength(_ random: inout SeededGenerator) -> Duration {
         assignment.holdLength ?? .milliseconds(Int(random.next() % (random.next() % 20 == 0 ? 5000 : 20)))
     }
 }

@@ -20,6 +20,12 @@ struct WorkerAssignment: Assignment {
     var holdLength: Duration?
     /// How long a holder keeps working during a shutdown, even if it is cancelled.
     var windDown = Duration.milliseconds(300)
+    var workloads = Workload.allCases
+    /// Whether this worker calls `withLocks` on the key set. Only one worker does, because a waiting call keeps the key
+    /// paths from being deleted and so lets other calls enter.
+    var locksKeySet = false
+    /// The number of concurrent calls in each of this worker's overload bursts.
+    var overloadCalls = 0
 }
 
 /// Runs a client and its workload in a service group, as an application would.

@@ -13,10 +13,16 @@ extension ExampleTests {
         #expect(soak.number("holdersInShutdown") ?? 0 > 0)
         #expect(soak.number("groupedTransactions") ?? 0 > 0)
         #expect(soak.number("recreatedKeyPaths") ?? 0 > 0)
+        let workloads = try #require(soak.verdict["workloads"] as? [String: Int])
+        for name in ["guardedWrites", "rejectedGuardedWrites", "keySetGrants", "overloadGrants", "completedPeriods"] {
+            #expect(workloads[name] ?? 0 > 0, "\(name)")
+        }
+        #expect(workloads["inspections"] ?? 0 >= 4)
     }
 
     @Test(arguments: ["order", "writers"]) func soakDetectsDisabledSafetyRule(rule: String) async throws {
-        let soak = try await Example("soak").run("--minutes", "0.3", "--leave-out", rule, "--faults", "kill-worker")
+        let soak = try await Example("soak").run(
+            "--minutes", "0.3", "--leave-out", rule, "--workloads", "recipes", "--faults", "kill-worker")
         #expect(soak.status == .exited(1))
         let violations = soak.verdict["violations"] as? [String] ?? []
         #expect(violations.contains { $0.contains(rule == "order" ? "/soak/lock" : "/soak/read-write") })

@@ -1,0 +1,40 @@
+import Foundation
+import ServiceLifecycle
+import ZooKeeper
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+extension Work {
+    private static let overloadInterval = Duration.seconds(20)
+    /// On the global executor, a burst would delay the tasks that record renewals, and holders would appear to be late.
+    private static let overloadExecutor = QueueExecutor()
+
+    /// Starts thousands of concurrent calls on distinct keys, at regular intervals.
+    ///
+    /// The intervals are counted back from the end of the run. The last burst therefore outlasts the faults, and no
+    /// restart of the worker can hide that it has stalled.
+    func overload(_: inout SeededGenerator) async throws {
+        let last = assignment.end - .seconds(1)
+        let remaining = (last - .now) / Self.overloadInterval
+        let due = remaining < 0 ? assignment.end : last - Self.overloadInterval * Int(remaining)
+        try await cancelWhenGracefulShutdown { try await Task.sleep(until: due) }
+        guard remaining >= 0 else { return }
+
+        let lock = try client.keyedLock(Paths.overload)
+        let prefix = UUID().uuidString.prefix(8)
+        journal.write(.overloadBegan(calls: assignment.overloadCalls))
+        let errors = await withTaskGroup(of: (any Error)?.self) { group in
+            for number in 0..<assignment.overloadCalls {
+                group.addTask(executorPreference: Self.overloadExecutor) {
+                    do { try await lock.withLock("\(prefix)-\(number)") { _ in } } catch { return error }
+                    return nil
+                }
+            }
+            return await group.reduce(into: [any Error]()) { if let error = $1 { $0.append(error) } }
+        }
+        let failures = errors.compactMap(Observation.failure)
+        journal.write(
+            .overloadEnded(
+                grants: assignment.overloadCalls - errors.count, failures: failures.count, failure: failures.first))
+    }
+}
