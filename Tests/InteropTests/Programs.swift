@@ -40,9 +40,9 @@ enum Programs {
         return false
     }
 
-    /// Returns whether release 0.1.0 is available. A checkout without Git history cannot build it, so the tests are
+    /// Returns whether the releases are available. A checkout without Git history cannot build them, so the tests are
     /// skipped even in CI.
-    static func isReleaseAvailable() async throws -> Bool {
+    static func areReleasesAvailable() async throws -> Bool {
         guard case .notInstalled(let reason) = try await released.value else { return true }
         print("Skipping the rolling update tests: \(reason)", terminator: "")
         return false
@@ -66,7 +66,7 @@ enum Programs {
     static func command(_ program: Worker.Program) throws -> [String] {
         switch program {
         case .ours: return [try executablePath("interop-worker")]
-        case .released: return [Repository.root + "/.build/released/.build/debug/interop-worker"]
+        case .released(let release): return [Repository.root + "/.build/released/\(release.commit)/interop-worker"]
         case .curator: return [build + "/curator/worker"]
         case .goZookeeper: return [build + "/go-zookeeper"]
         case .kazoo: return [build + "/venv/bin/python", interop + "/kazoo/worker.py"]

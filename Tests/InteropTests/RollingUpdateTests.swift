@@ -2,17 +2,19 @@ import TestSupport
 import Testing
 import ZooKeeper
 
-/// Simulates a rolling update by running release 0.1.0 and the current code concurrently on one lock path.
+/// Simulates a rolling update by running a release and the current code concurrently on one lock path.
 @Suite(
-    .enabled("requires release 0.1.0; the output prints why it is unavailable") {
-        try await Programs.isReleaseAvailable()
+    .enabled("requires the releases; the output prints why they are unavailable") {
+        try await Programs.areReleasesAvailable()
     },
     InteropServer(preparation: Programs.requireReleased), .startsServers, .serialized)
 struct RollingUpdateTests {
-    private static let pairings = [
+    private static let workers = [
         Worker.lock(.curator), .readWriteLock(.curator), .downgrading, .semaphore, .multiLock, .stripedLock, .election,
         .batchClaim,
-    ].enumerated().map { Pairing(workers: [$1.released, $1], expectation: .works, number: $0) }
+    ]
+    private static let pairings = Release.tested.flatMap { release in workers.map { [$0.built(with: release), $0] } }
+        .enumerated().map { Pairing(workers: $1, expectation: .works, number: $0) }
 
     /// The two versions exclude each other, acquire the lock in FIFO order with increasing tokens, and leave no waiter
     /// stuck.
@@ -73,13 +75,20 @@ struct RollingUpdateTests {
             Step("once", "c", prints: "c"), Step("once", "d", prints: "c")),
     ]
 
-    @Test(arguments: scenarios, [[Worker.Program.released, .ours], [.ours, .released]])
-    func eachVersionReadsDataStoredByTheOther(_ scenario: Scenario, in turn: [Worker.Program]) async throws {
+    @Test(
+        arguments: scenarios,
+        Release.tested.flatMap { [(release: $0, goesFirst: true), (release: $0, goesFirst: false)] })
+    func eachVersionReadsDataStoredByTheOther(_ scenario: Scenario, with other: (release: Release, goesFirst: Bool))
+        async throws
+    {
         let steps = scenario.steps
+        let turn: [Worker.Program] =
+            other.goesFirst ? [.released(other.release), .ours] : [.ours, .released(other.release)]
+        let path = "/\(scenario.testDescription)-\(other.release)-\(other.goesFirst)"
         try await InteropServer.withClient { server, _ in
             let commands = try steps.enumerated().map { number, step in
                 try ["timeout", "--foreground", "--kill-after=5", "70"] + Programs.command(turn[number % 2])
-                    + [server.connectString, "/\(scenario.testDescription)-\(turn[0])", step.command, step.text]
+                    + [server.connectString, path, step.command, step.text]
             }
             try await within(.seconds(60)) {
                 try await WorkerGroup.with(commands) { workerGroup in

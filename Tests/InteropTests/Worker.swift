@@ -2,10 +2,10 @@ import ZooKeeperLocks
 
 /// A program, the recipe that it uses, and how its znodes are named.
 struct Worker: Sendable, Equatable {
-    enum Program: Sendable {
+    enum Program: Sendable, Equatable {
         case ours, curator, goZookeeper, kazoo
-        /// Our worker, built with release 0.1.0 of the library.
-        case released
+        /// Our worker, built with a release of the library.
+        case released(Release)
     }
 
     /// The raw value is the command-line argument that selects the recipe.
@@ -57,11 +57,11 @@ struct Worker: Sendable, Equatable {
     static let batchClaim = ours(.claim, "BatchClaim", .curator)
     static let unlocked = ours(.none, "no lock", .curator)
 
-    /// The same worker, built with release 0.1.0 of the library.
-    var released: Worker {
+    /// The same worker, built with a release of the library.
+    func built(with release: Release) -> Worker {
         var worker = self
-        worker.program = .released
-        worker.title += " (0.1.0)"
+        worker.program = .released(release)
+        worker.title += " (\(release))"
         return worker
     }
 

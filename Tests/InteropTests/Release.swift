@@ -1,0 +1,10 @@
+/// A released version of this library that the current code must be able to run alongside.
+struct Release: Sendable, Equatable, CustomStringConvertible {
+    var version: String
+    var commit: String
+
+    /// The first release and the latest one. `Tests/Interop/build-released` reads the commits from this list.
+    static let tested = [Release(version: "0.1.0", commit: "ab52edc"), Release(version: "0.3.0", commit: "90086cb")]
+
+    var description: String { version }
+}
