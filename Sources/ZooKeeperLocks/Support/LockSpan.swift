@@ -1,6 +1,7 @@
 import ZooKeeper
 
 #if DistributedTracingSupport
+import Locking
 internal import Tracing
 #endif
 
@@ -29,6 +30,27 @@ final class LockSpan: Sendable {
             }
         }
         return try result.get()
+    }
+
+    /// Runs `operation`, and sets whether the timeouts of its waits are ordinary results.
+    static func whileExpectingTimeout<R>(
+        _ isExpected: Bool, isolation: isolated (any Actor)?, _ operation: () async throws -> sending R
+    ) async throws -> sending R {
+        guard isTracing else { return try await operation() }
+        return try await $expectsTimeout.withValue(isExpected) { Transfer<R>(try await operation()) }.take()
+    }
+
+    /// Carries a result out of `withValue`, which cannot return it as `sending`.
+    private final class Transfer<Value>: Sendable {
+        private let value: Locked<Value?>
+
+        init(_ value: sending Value) { self.value = Locked(value) }
+
+        /// Returns the value. A second call throws.
+        func take() throws -> sending Value {
+            guard let value = value.withLock({ $0.take() }) else { throw CancellationError() }
+            return value
+        }
     }
 
     init?(_ name: String, _ path: NodePath) {
@@ -67,6 +89,12 @@ final class LockSpan: Sendable {
         _ wait: () async throws(LockError) -> Held
     ) async throws(LockError) -> Held {
         try await wait()
+    }
+
+    static func whileExpectingTimeout<R>(
+        _ isExpected: Bool, isolation: isolated (any Actor)?, _ operation: () async throws -> sending R
+    ) async throws -> sending R {
+        try await operation()
     }
 
     init?(_ name: String, _ path: NodePath) { return nil }

@@ -56,6 +56,11 @@ import ZooKeeperTestKit
         #expect(lock.releases.all.count == 4)
     }
 
+    /// An overload in an extension of the protocol could force this call to be awaited.
+    @Test func synchronousDoubleCanBeCalledWithoutAwait() async {
+        #expect(FakeLock().acquireLease(timeout: nil).fencingToken == FencingToken(rawValue: 7))
+    }
+
     @Test func eachRecipeIsUnavailableWhileAConflictingLeaseIsHeld() async throws {
         try await MemoryEnsemble().with { client in
             let (lock, shared) = (try client.lock("/lock"), try client.readWriteLock("/shared"))

@@ -31,6 +31,39 @@ import ZooKeeperTestKit
         #expect(spans.allSatisfy { $0.attributes["zookeeper.lock.outcome"]?.toSpanAttribute() == "timed_out" })
     }
 
+    private struct Wrapper: Lockable {
+        let lock: DistributedLock
+        func acquireLease(timeout: Duration?) async throws -> Lease { try await lock.acquire(timeout: timeout) }
+    }
+
+    @Test func unavailableLockableIsNotAnErrorButATimeoutInItsBodyIs() async throws {
+        let tracer = InMemoryTracer()
+        try await MemoryEnsemble().with { client in
+            let (lock, shared) = (try client.lock("/lock"), try client.readWriteLock("/lock"))
+            let semaphore = try client.semaphore("/permits", permits: 1)
+            let held = [try await lock.acquire(), try await semaphore.acquire()]
+            let busy: [any Lockable] = [
+                lock, shared.readLock, shared.writeLock, semaphore, try client.multiLock(["/lock"]),
+                Wrapper(lock: lock),
+            ]
+            try await withTracer(tracer) {
+                for lock in busy {
+                    let results = [
+                        try await lock.withLockIfAvailable { _ in 1 },
+                        try await lock.withLockIfAvailable(timeout: .milliseconds(1)) { _ in 1 },
+                    ]
+                    #expect(results == [nil, nil])
+                }
+                #expect(tracer.finishedSpans.map { $0.status?.code == .error } == Array(repeating: false, count: 12))
+                _ = try await Wrapper(lock: client.lock("/free")).withLockIfAvailable { _ in
+                    _ = try? await lock.acquire(timeout: .zero)
+                }
+            }
+            for lease in held { await lease.release() }
+        }
+        #expect(tracer.finishedSpans.count { $0.status?.code == .error } == 1)
+    }
+
     @Test func waitAndHoldSpansAreChildrenOfTheCallersSpan() async throws {
         let tracer = InMemoryTracer()
         try await withTracer(tracer) {

@@ -189,9 +189,7 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await unlessTimedOut { () async throws(LockError) in
-            try await joinOrAcquire(timeout: timeout, file: file, line: line)
-        }?.run(body, isolation: isolation)
+        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
     }
 
     func joinOrAcquire(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease {

@@ -1,5 +1,6 @@
 extension DistributedLock: Lockable {
     /// Waits until the lock is acquired.
+    @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
 
     /// Runs `body` while holding the lock.
@@ -13,6 +14,7 @@ extension DistributedLock: Lockable {
 
 extension DistributedReadWriteLock.Side: Lockable {
     /// Waits until this side of the lock is acquired.
+    @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
 
     /// Runs `body` while holding this side of the lock.
@@ -26,6 +28,7 @@ extension DistributedReadWriteLock.Side: Lockable {
 
 extension DistributedSemaphore: Lockable {
     /// Waits until one permit is acquired.
+    @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
 
     /// Runs `body` while holding one permit.
@@ -39,6 +42,7 @@ extension DistributedSemaphore: Lockable {
 
 extension MultiLock: Lockable {
     /// Waits until all of the locks are acquired.
+    @_disfavoredOverload
     public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
 
     /// Runs `body` while holding all of the locks.

@@ -17,9 +17,12 @@ public protocol Lockable<Grant>: Sendable {
 
     /// Waits until the lock is acquired. The caller must release the lease.
     ///
+    /// If `Grant` is known to be ``Lease``, a call resolves to ``acquireLease(timeout:file:line:)``.
+    ///
     /// - Parameter timeout: The maximum time to wait, or `nil` for no limit.
     /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the timeout elapses, or any other error that prevents
     ///   acquiring the lock.
+    @_disfavoredOverload
     func acquireLease(timeout: Duration?) async throws -> Grant
 
     /// Implements `withLock` and `withLockIfAvailable`, which you should call instead of this method.
@@ -67,8 +70,23 @@ extension Lockable {
         try await withLease(timeout: timeout, isolation: isolation, file: file, line: line, body)
     }
 
+    /// Runs `body` while holding the lock, if the lock is available immediately. Otherwise, returns `nil` without
+    /// running `body`.
+    ///
+    /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting for
+    ///   this lock.
+    @_disfavoredOverload
+    public func withLockIfAvailable<R>(
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R? {
+        try await runIfAvailable(timeout: nil, isolation: isolation, file: file, line: line, body)
+    }
+
     /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil` without
-    /// running `body`. By default, the call does not wait for other contenders.
+    /// running `body`.
     ///
     /// - Throws: Any error thrown by ``withLock(timeout:isolation:file:line:_:)``, except a `timedOut` from waiting for
     ///   this lock.
@@ -80,11 +98,32 @@ extension Lockable {
         line: Int = #line,
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
+        try await runIfAvailable(timeout: timeout, isolation: isolation, file: file, line: line, body)
+    }
+
+    /// - Parameter timeout: `nil` if the caller passed none, which means that the call does not wait.
+    private func runIfAvailable<R>(
+        timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ body: (Grant) async throws -> sending R
+    ) async throws -> sending R? {
+        if let recipe = self as? any LockRecipe {
+            guard let held = try await recipe.leaseIfAvailable(timeout: timeout, file: file, line: line) else {
+                return nil
+            }
+            // A recipe's `Grant` is `Lease`, so the cast cannot fail.
+            if let grant = held.lease as? Grant {
+                return try await held.run({ _ in try await body(grant) }, isolation: isolation)
+            }
+        }
         var isAcquired = false
         do {
-            return try await withLease(timeout: timeout, isolation: isolation, file: file, line: line) { grant in
-                isAcquired = true
-                return try await body(grant)
+            return try await LockSpan.whileExpectingTimeout(true, isolation: isolation) {
+                try await withLease(timeout: timeout ?? .zero, isolation: isolation, file: file, line: line) { grant in
+                    isAcquired = true
+                    return try await LockSpan.whileExpectingTimeout(false, isolation: isolation) {
+                        try await body(grant)
+                    }
+                }
             }
         } catch {
             // A timeout that `body` throws belongs to another lock.
@@ -92,4 +131,24 @@ extension Lockable {
             return nil
         }
     }
+}
+
+// Without the constraint, this overload would force callers to await a test double whose method is synchronous.
+extension Lockable where Grant == Lease {
+    /// Waits until the lock is acquired. The caller must release the lease.
+    ///
+    /// - Parameters:
+    ///   - timeout: The maximum time to wait, or `nil` for no limit.
+    ///   - file: The caller's file, which the library's locks log if the lease is dropped without being released.
+    ///   - line: The caller's line, which is logged with `file`.
+    /// - Throws: Any error thrown by ``acquireLease(timeout:)``.
+    public func acquireLease(timeout: Duration?, file: String = #fileID, line: Int = #line) async throws -> Lease {
+        guard let recipe = self as? any LockRecipe else { return try await callRequirement(timeout: timeout) }
+        return try await recipe.newLease(timeout: timeout, file: file, line: line)
+    }
+}
+
+extension Lockable {
+    /// Calls ``acquireLease(timeout:)`` from a context in which its overload does not apply.
+    private func callRequirement(timeout: Duration?) async throws -> Grant { try await acquireLease(timeout: timeout) }
 }

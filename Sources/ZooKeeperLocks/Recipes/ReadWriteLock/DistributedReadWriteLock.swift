@@ -149,9 +149,7 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await unlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(timeout: .zero, onlyIfAvailable: true, file: file, line: line)
-            }?.run(body, isolation: isolation)
+            try await leaseIfAvailable(timeout: nil, file: file, line: line)?.run(body, isolation: isolation)
         }
 
         /// Runs `body` while holding the lock, if the lock is acquired within `timeout`. Otherwise, returns `nil`
@@ -166,9 +164,7 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R? {
-            try await unlessTimedOut { () async throws(LockError) in
-                try await joinOrAcquire(timeout: timeout, file: file, line: line)
-            }?.run(body, isolation: isolation)
+            try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
         }
 
         func joinOrAcquire(

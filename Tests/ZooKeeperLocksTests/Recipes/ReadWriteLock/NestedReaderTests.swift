@@ -16,7 +16,13 @@ import ZooKeeperTestKit
 
                 #expect(try await reader.tryAcquire() == nil)
                 #expect(try await reader.withLockIfAvailable { _ in true } == nil)
+                let generic: any Lockable = reader
+                let result = try await generic.withLockIfAvailable { _ in true }
+                #expect(result == nil)
                 let errors = [
+                    await #expect(throws: LockError.self) {
+                        _ = try await generic.withLockIfAvailable(timeout: .zero) { _ in true }
+                    },
                     await #expect(throws: LockError.self) { _ = try await reader.tryAcquire(timeout: .zero) },
                     await #expect(throws: LockError.self) {
                         _ = try await reader.withLockIfAvailable(timeout: .zero) { _ in true }

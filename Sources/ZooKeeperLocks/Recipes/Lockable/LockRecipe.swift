@@ -1,0 +1,59 @@
+/// One of the library's own locks. The methods of ``Lockable`` forward to these, so that a call through the protocol is
+/// the same as a direct call.
+///
+/// They are not requirements of ``Lockable`` itself, because a test double should need to implement only one method.
+protocol LockRecipe: Lockable<Lease> {
+    /// Acquires a new lease, as the recipe's `acquire` does.
+    func newLease(timeout: Duration?, file: String, line: Int) async throws(LockError) -> Lease
+
+    /// Returns the lease that the recipe's `withLockIfAvailable` runs its body under, or `nil` if it returns `nil`.
+    ///
+    /// - Parameter timeout: `nil` for the overload that has no timeout.
+    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease?
+}
+
+extension DistributedLock: LockRecipe {
+    func newLease(timeout: Duration?, file: String, line: Int) async throws(LockError) -> Lease {
+        try await acquire(timeout: timeout, file: file, line: line)
+    }
+
+    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(timeout: timeout ?? .zero, file: file, line: line)
+        }
+    }
+}
+
+extension DistributedReadWriteLock.Side: LockRecipe {
+    func newLease(timeout: Duration?, file: String, line: Int) async throws(LockError) -> Lease {
+        try await acquire(timeout: timeout, file: file, line: line)
+    }
+
+    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(timeout: timeout ?? .zero, onlyIfAvailable: timeout == nil, file: file, line: line)
+        }
+    }
+}
+
+extension DistributedSemaphore: LockRecipe {
+    func newLease(timeout: Duration?, file: String, line: Int) async throws(LockError) -> Lease {
+        try await acquire(timeout: timeout, file: file, line: line)
+    }
+
+    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease? {
+        try await unlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(1, timeout: timeout ?? .zero, file: file, line: line)
+        }
+    }
+}
+
+extension MultiLock: LockRecipe {
+    func newLease(timeout: Duration?, file: String, line: Int) async throws(LockError) -> Lease {
+        try await acquire(timeout: timeout, file: file, line: line)
+    }
+
+    func leaseIfAvailable(timeout: Duration?, file: String, line: Int) async throws(LockError) -> LockQueue.BodyLease? {
+        try await tryAcquire(timeout: timeout ?? .zero, file: file, line: line).map { LockQueue.BodyLease(lease: $0) }
+    }
+}
