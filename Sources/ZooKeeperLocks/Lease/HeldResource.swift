@@ -38,8 +38,19 @@ extension HeldResource {
     }
 
     /// Calls `handler` once when the resource is released, or immediately if it already has been.
-    func onRelease(_ handler: @escaping @Sendable () -> Void) {
-        if !withHoldState({ $0.addReleaseHandler(handler) }) { handler() }
+    ///
+    /// - Returns: A key for ``removeReleaseHandler(_:)``, or `nil` if `handler` has already been called.
+    @discardableResult
+    func onRelease(_ handler: @escaping @Sendable () -> Void) -> Int? {
+        let key = withHoldState { $0.addReleaseHandler(handler) }
+        if key == nil { handler() }
+        return key
+    }
+
+    func removeReleaseHandler(_ key: Int) {
+        // Release the handler, and everything that it captures, outside the mutex.
+        let handler = withHoldState { $0.removeReleaseHandler(key) }
+        _ = handler
     }
 
     /// Returns a stream of future events, which finishes when the hold ends.

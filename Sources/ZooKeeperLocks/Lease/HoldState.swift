@@ -16,7 +16,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private(set) var stickyEvent: Event?
     private var streams: [Int: Stream] = [:]
     private var lossHandlers: [Int: LossHandler] = [:]
-    private var releaseHandlers: [@Sendable () -> Void] = []
+    private var releaseHandlers: [(key: Int, handler: @Sendable () -> Void)] = []
     private var lastKey = 0
     private var timers: [TimerThread.ID] = []
     /// Set while the resource is held, until it is lost or released.
@@ -49,10 +49,16 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     mutating func removeLossHandler(_ key: Int) -> LossHandler? { lossHandlers.removeValue(forKey: key) }
 
-    /// Adds a handler for the release. Returns `false` if the release has already happened.
-    mutating func addReleaseHandler(_ handler: @escaping @Sendable () -> Void) -> Bool {
-        if !isReleased { releaseHandlers.append(handler) }
-        return !isReleased
+    /// Adds a handler for the release and returns its key. Returns `nil` if the release has already happened.
+    mutating func addReleaseHandler(_ handler: @escaping @Sendable () -> Void) -> Int? {
+        guard !isReleased else { return nil }
+        lastKey += 1
+        releaseHandlers.append((lastKey, handler))
+        return lastKey
+    }
+
+    mutating func removeReleaseHandler(_ key: Int) -> (@Sendable () -> Void)? {
+        releaseHandlers.firstIndex { $0.key == key }.map { releaseHandlers.remove(at: $0).handler }
     }
 
     /// Stores `event` if it is sticky, and returns the streams to send it to.
@@ -105,7 +111,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
         defer { hold = nil }
         guard !streams.isEmpty || !timers.isEmpty || !releaseHandlers.isEmpty else { return Release(hold: hold) }
         defer { (streams, timers, releaseHandlers) = ([:], [], []) }
-        return Release(streams: Array(streams.values), timers: timers, handlers: releaseHandlers, hold: hold)
+        return Release(
+            streams: Array(streams.values), timers: timers, handlers: releaseHandlers.map(\.handler), hold: hold)
     }
 
     /// Stores a timer so that the release cancels it. Returns `false` if the release has already happened.

@@ -115,6 +115,46 @@ import Darwin
         guard case .lost? = outcome.all.first else { return _ = Issue.record("\(outcome.all)") }
     }
 
+    /// The task that is inside the scope does not leave until the waiter has ended.
+    @Test(arguments: [false, true]) func releaseEndsTheWaitToJoinAReentrantLock(closesClient: Bool) async throws {
+        let ensemble = MemoryEnsemble()
+        let (client, other) = (try await ensemble.connect(), try await ensemble.connect())
+        let lock = try client.lock("/lock", options: .init(isReentrant: true))
+        let (isInside, mayLeave) = (Promise<Void>(), Promise<Void>())
+        try await lock.withLock { lease in
+            async let inside: Void = lock.withLock { _ in
+                isInside.resolve(())
+                await mayLeave.value()
+            }
+            defer { mayLeave.resolve(()) }
+            await isInside.value()
+            let next = Task { try await other.lock("/lock").acquire() }
+            try await waitForChildren(of: lock, count: 2)
+            let waiter = Task { try await lock.withLock(timeout: .seconds(30)) { $0.fencingToken } }
+            // Poll until the waiter is also counted as ahead.
+            while true {
+                do { try await lock.withLock(timeout: .zero) { _ in } } catch {
+                    guard case LockError.timedOut(_, let ahead, _) = error else { throw error }
+                    if ahead == 2 { break }
+                }
+                await Task.yield()
+            }
+            await lease.release()
+            let held = try await next.value
+            if closesClient {
+                await client.close()
+                let error = await #expect(throws: LockError.self) { try await waiter.value }
+                #expect(error?.session?.code == .closed, "\(error as Any)")
+            } else {
+                await held.release()
+                #expect(try await waiter.value > held.fencingToken)
+            }
+            await held.release()
+            mayLeave.resolve(())
+            try await inside
+        }
+    }
+
     enum LeaseKind: CaseIterable {
         case lock, turn, severalLocks
     }

@@ -13,7 +13,7 @@ import ZooKeeper
 /// waits for itself. The body is the holder, so it keeps running while a task that it started is inside the scope.
 ///
 /// When a scope ends, it stops admitting nested scopes and waits for those that are inside. Any that were still waiting
-/// for admission then try the next enclosing scope, or enter the queue.
+/// for admission then try the next enclosing scope, or enter the queue. They do the same if the lease is released.
 final class ReentrantScope: Sendable {
     /// Identifies a lock by its path and client. A call joins only leases of the same client, and so of the same
     /// session.
@@ -30,7 +30,7 @@ final class ReentrantScope: Sendable {
     /// The result of a request for admission.
     enum Admission: Sendable {
         case admitted
-        /// The scope has ended.
+        /// The scope has ended, or its lease has been released.
         case ended
         case timedOut(ahead: Int)
         case cancelled
@@ -173,9 +173,12 @@ final class ReentrantScope: Sendable {
         }
         defer { if let timer { TimerThread.shared.cancel(timer) } }
         // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.
-        let holder = lease?.holder
+        let holder = state.withLock { $0.lease }?.holder
         let handler = holder?.onLoss { [self] reason in withdraw(ticket) { _ in .lost(reason) } }
         defer { if let handler { holder?.removeLossHandler(handler) } }
+        // A released lease is never lost, so nothing else would end the wait if the client closed.
+        let releaseHandler = holder?.onRelease { [self] in withdraw(ticket) { _ in .ended } }
+        defer { if let releaseHandler { holder?.removeReleaseHandler(releaseHandler) } }
         return await withTaskCancellationHandler {
             await turn.value()
         } onCancel: {
