@@ -19,6 +19,7 @@ public final class Lease: Sendable {
     /// Set for a nested `withLock` of a reentrant lock. It is resolved when the nested lease is released, which does
     /// not release the lock.
     private let nestedRelease: Promise<Void>?
+    private let deferral = ReleaseDeferral()
 
     /// Creates the lease of a contender, or of one turn on a shared contender.
     init(of holder: some LeaseHolder, token: FencingToken, file: String, line: Int) {
@@ -41,8 +42,17 @@ public final class Lease: Sendable {
 
     private var isReleased: Bool { nestedRelease?.current != nil || isLockReleased }
 
-    /// Whether the lock itself was released, either by this lease or by the lease that it joined.
-    var isLockReleased: Bool { holder.isReleased }
+    /// Whether the lock itself was released, either by this lease or by the lease that it joined. A release that this
+    /// lease has deferred counts too.
+    var isLockReleased: Bool { holder.isReleased || deferral.isReleaseRequested }
+
+    /// Keeps the lock until ``allowRelease()`` is called, even if this lease is released in the meantime.
+    ///
+    /// - Returns: `false` if the lease has already been released, in which case the call has no effect.
+    func deferRelease() -> Bool { deferral.addUser() }
+
+    /// Balances a successful call of ``deferRelease()``.
+    func allowRelease() { if deferral.removeUser() { holder.requestRelease() } }
 
     /// Whether this lease joined another lease, and therefore ends when that lease does.
     var isNested: Bool { nestedRelease != nil }
@@ -151,11 +161,15 @@ public final class Lease: Sendable {
     /// Inside a nested `withLock` of a reentrant lock, this method ends only the nested lease, and the lock is held
     /// until the outermost `withLock` ends. If the tasks of the process take turns, the release does not wait for the
     /// server when the turn passes to another task or the process keeps the lock for a future turn.
+    ///
+    /// If a nested call of a ``StripedLock`` shares this lease, the lease ends immediately, but its stripes are
+    /// released only when that call has ended. Inside a body that has lost its lease, this method does not wait for the
+    /// server.
     public func release() async {
         if let nestedRelease {
             nestedRelease.resolve(())
             return
         }
-        await holder.release()
+        if deferral.requestRelease() { await holder.release() }
     }
 }

@@ -3,20 +3,24 @@ import ZooKeeper
 
 /// The keys held by one ``StripedLock`` body. Nested calls for other keys in the same stripes join the body's lease.
 ///
-/// A call can join only if the body is certain to await it, so the lease outlives every call that joins. Calls are
-/// admitted one at a time, as they would be by the stripe's own queue.
+/// A call can join only if the body is certain to await it, so the body outlives every call that joins. If the
+/// body releases its lease early, the stripes stay locked until the call has ended, because they protect its keys too.
+/// Calls are admitted one at a time, as they would be by the stripe's own queue.
 final class HeldKeys: Sendable {
     let lease: Lease
     private let path: NodePath
     let layout: StripeLayout
     private let keys: [String]
-    /// The scope to leave when the body finishes, if this call joined an outer lease.
-    private let joinedScope: ReentrantScope?
+    /// The outer lease that this call joined, and the scope to leave when the body finishes.
+    private let joined: (lease: Lease, scope: ReentrantScope?)?
     /// Created by the first call that joins.
     private let scope = Locked<ReentrantScope?>(nil)
 
-    init(_ keys: [String], at path: NodePath, layout: StripeLayout, lease: Lease, joinedScope: ReentrantScope? = nil) {
-        self.joinedScope = joinedScope
+    init(
+        _ keys: [String], at path: NodePath, layout: StripeLayout, lease: Lease,
+        joined: (lease: Lease, scope: ReentrantScope?)? = nil
+    ) {
+        self.joined = joined
         self.keys = keys
         self.path = path
         self.layout = layout
@@ -57,15 +61,23 @@ final class HeldKeys: Sendable {
             scope = outer
             return outer
         }
-        let joined = try await queue.join(outer, until: timeout.map { .now + $0.bounded }, file: file, line: line)
-        return joined.map { HeldKeys(keys, at: path, layout: layout, lease: $0.lease, joinedScope: $0.scope) }
+        let deadline = timeout.map { ContinuousClock.now + $0.bounded }
+        guard let inner = try await queue.join(outer, until: deadline, file: file, line: line) else { return nil }
+        guard lease.deferRelease() else {
+            inner.scope?.leaveEnclosingScope()
+            return nil
+        }
+        return HeldKeys(keys, at: path, layout: layout, lease: inner.lease, joined: (lease, inner.scope))
     }
 
     /// Runs `body` under the lease.
     func run<R>(
         _ body: (Lease) async throws -> sending R, isolation: isolated (any Actor)?
     ) async throws -> sending R {
-        defer { joinedScope?.leaveEnclosingScope() }
+        defer {
+            joined?.lease.allowRelease()
+            joined?.scope?.leaveEnclosingScope()
+        }
         return try await lease.run(body, holding: self, isolation: isolation)
     }
 }

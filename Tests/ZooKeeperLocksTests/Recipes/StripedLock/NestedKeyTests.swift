@@ -65,6 +65,26 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func earlyReleaseKeepsTheStripeUntilTheJoinedCallHasEnded() async throws {
+        try await MemoryEnsemble().with { client in
+            let orders = try client.stripedLock("/orders", stripes: 1)
+            let (hasJoined, isReleased) = (Promise<Void>(), Promise<Void>())
+            try await orders.withLock("a") { outer in
+                async let joined: Void = orders.withLock("b") { lease in
+                    hasJoined.resolve(())
+                    await isReleased.value()
+                    try await lease.proveHeld()
+                }
+                await hasJoined.value()
+                await outer.release()
+                #expect(!outer.isHeld)
+                isReleased.resolve(())
+                try await joined
+                try await expectNoChildren(at: orders.path(of: "a"), client)
+            }
+        }
+    }
+
     @Test func lossCancelsTheJoinedBody() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { client in
