@@ -3,8 +3,13 @@
 /// Child tasks (`async let`, task groups) read their parent's storage, whereas `Task { }` copies the values into
 /// storage of its own (SE-0311). Two running tasks therefore have the same binding only if they belong to the same tree
 /// of structured tasks. The standard library offers no other way to distinguish a child task from an unstructured one.
+///
+/// The language does not guarantee this layout, so compare bindings only if ``identifiesTaskTree`` is `true`.
 package struct TaskLocalBinding: Equatable, Sendable {
-    fileprivate let address: UInt
+    let address: UInt
+
+    /// Whether the runtime stores task-local values as described above. It is checked on first use.
+    package static let identifiesTaskTree = BindingProbe.verify { $0.binding }
 }
 
 extension TaskLocal {

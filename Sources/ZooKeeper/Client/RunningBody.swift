@@ -11,7 +11,13 @@ package final class RunningBody: Sendable {
         package let body: RunningBody
         /// Whether the body cannot end before the current task does. That is true of the body's own task and of its
         /// child tasks (`async let`, task groups), and false of a `Task { }`, which the body may or may not await.
-        package fileprivate(set) var awaitsCurrentTask: Bool
+        ///
+        /// If the runtime does not reveal child tasks, they count as unstructured, which is the safe assumption.
+        package let awaitsCurrentTask: Bool
+        /// How many times the application started another task on the way from the body to the current task, counting
+        /// at most once between two nested bodies. Zero means that the body made the current call itself, either
+        /// directly or through nested bodies.
+        package let taskDistance: Int
     }
 
     private struct Nesting: Sendable {
@@ -24,18 +30,25 @@ package final class RunningBody: Sendable {
         /// `nil` once the body has ended, so that a task that outlives the body does not retain the lease or the client.
         var holder: (any AnyObject & Sendable)?
         var task: Task<Void, any Error>?
+        /// The body's task, from when it begins until it ends.
+        var identity: TaskIdentity?
         /// Where the body's task stores its binding of `nesting`; `nil` until the task begins.
         var binding: TaskLocalBinding?
         var isCancelled = false
+        /// Created when a task first waits for the end of the body.
+        var ended: Promise<Void>?
     }
 
     @TaskLocal private static var nesting: Nesting?
 
+    /// Whether the body was started from another body after its client's shutdown had begun.
+    package let beganDuringShutdown: Bool
     private let cancellations: BodyCancellations
     private let state: Locked<State>
 
     /// - Parameter holder: The resource that the body holds. Only the recipes module interprets this value.
     package init(holding holder: any AnyObject & Sendable, through client: ZooKeeperClient) {
+        beganDuringShutdown = Self.nesting != nil && client.isShuttingDown
         cancellations = client.bodyCancellations
         state = Locked(State(holder: holder))
     }
@@ -43,10 +56,17 @@ package final class RunningBody: Sendable {
     /// The running bodies that enclose the current task, innermost last.
     package static var enclosing: [Enclosing] {
         guard let nesting else { return [] }
-        let isAwaited = nesting.innermost.state.withLock { $0.holder != nil && $0.binding == $nesting.binding }
-        return (nesting.outer + [Enclosing(body: nesting.innermost, awaitsCurrentTask: true)])
+        let (isOwnTask, sharesBinding) = nesting.innermost.state.withLock {
+            ($0.identity?.isCurrent ?? false, $0.holder != nil && $0.binding == $nesting.binding)
+        }
+        let isAwaited = isOwnTask || sharesBinding && TaskLocalBinding.identifiesTaskTree
+        return (nesting.outer + [Enclosing(body: nesting.innermost, awaitsCurrentTask: true, taskDistance: 0)])
             .filter { $0.body.holder != nil }
-            .map { Enclosing(body: $0.body, awaitsCurrentTask: $0.awaitsCurrentTask && isAwaited) }
+            .map {
+                Enclosing(
+                    body: $0.body, awaitsCurrentTask: $0.awaitsCurrentTask && isAwaited,
+                    taskDistance: $0.taskDistance + (isOwnTask ? 0 : 1))
+            }
     }
 
     /// The resource that the body holds, or `nil` once the body has ended.
@@ -66,14 +86,24 @@ package final class RunningBody: Sendable {
     }
 
     package func begin() {
-        let binding = Self.$nesting.binding
-        state.withLock { $0.binding = binding }
+        let (identity, binding) = (TaskIdentity.current, Self.$nesting.binding)
+        state.withLock { ($0.identity, $0.binding) = (identity, binding) }
     }
 
     package func end() {
         // The references are released outside the lock, since a deinitializer may run.
-        let references = state.withLock { ($0.holder.take(), $0.task.take()) }
-        _ = references
+        let references = state.withLock { ($0.holder.take(), $0.task.take(), $0.identity.take(), ended: $0.ended) }
+        references.ended?.resolve(())
+    }
+
+    /// Returns when the body has ended, or when the calling task is cancelled.
+    package func waitUntilEnded() async {
+        let ended = state.withLock { state -> Promise<Void>? in
+            guard state.holder != nil else { return nil }
+            state.ended = state.ended ?? Promise()
+            return state.ended
+        }
+        _ = await ended?.valueUnlessCancelled()
     }
 
     /// Cancels the body's task, or arranges for ``start(_:)`` to cancel it. Never blocks.

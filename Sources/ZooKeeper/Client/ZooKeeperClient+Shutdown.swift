@@ -11,20 +11,48 @@ extension ZooKeeperClient {
     /// lost, which cancels their bodies, but the session stays open until those bodies have ended. This prevents other
     /// clients from acquiring a lock while its holder is still stopping. The client waits for at most one
     /// ``sessionTimeout``.
+    ///
+    /// A body cannot end while it awaits this method. If one of the client's bodies runs this method or cancels it, the
+    /// method therefore returns without waiting for that body, and the client closes in the background.
     public func run() async {
-        await ServiceShutdown.observe {
-            _ = await keeper.finished.valueUnlessCancelled()
-        } onShutdown: { [self] in
-            Task { await shutDown() }
+        guard !isAwaitedByOwnBody else { return await runInsideBody() }
+        let bodies = await bodiesThatMayAwait {
+            await ServiceShutdown.observe {
+                _ = await keeper.finished.valueUnlessCancelled()
+            } onShutdown: { [self] in
+                Task { await shutDown() }
+            }
         }
-        await stopHoldersAndClose()
+        await stopHoldersAndClose(notAwaiting: bodies)
+    }
+
+    /// Implements ``run()`` for a caller that one of the holders awaits, and that therefore cannot await the holders.
+    private func runInsideBody() async {
+        await withDiscardingTaskGroup { group in
+            let mayReturn = Promise<Void>()
+            group.addTask { [keeper] in
+                _ = await keeper.finished.valueUnlessCancelled()
+                mayReturn.resolve(())
+            }
+            await ServiceShutdown.observe {
+                await mayReturn.value()
+            } onShutdown: { [self] in
+                shutDownInBackground()
+                mayReturn.resolve(())
+            }
+            group.cancelAll()
+        }
+        guard Task.isCancelled, state != .closed else { return }
+        _ = beginShutdown(.closing)
+        Task.detached { await self.stopHoldersAndClose() }
     }
 
     /// Closes the client gracefully, after the current lock holders have finished.
     ///
     /// - Calls that are waiting for a lock, permits, leadership, a batch or a turn fail with
     ///   ``ZooKeeperError/Code/closed``, and so do all later attempts. Calls made inside a holder's body are exempt, so
-    ///   that the holder can finish.
+    ///   that the holder can finish. Tasks that a body starts are exempt only within limits, so that a chain of
+    ///   holders cannot prolong the shutdown indefinitely.
     /// - Bodies that hold a lock keep running and can still make requests. The bodies of elected leaders are cancelled.
     /// - When all holders have released their locks, the session ends and the client closes. Other clients can acquire
     ///   the locks immediately, without waiting for the session to time out.
@@ -35,22 +63,61 @@ extension ZooKeeperClient {
     /// When you call this method from a holder's body, it starts the shutdown and returns without waiting, because the
     /// client cannot close until that body has ended.
     public func shutDown() async {
+        guard !isAwaitedByOwnBody else { return shutDownInBackground() }
         _ = beginShutdown(.draining)
-        if RunningBody.enclosing.contains(where: { $0.awaitsCurrentTask && $0.body.belongs(to: self) }) {
-            Task.detached { await self.shutDown() }
-            return
-        }
         let reminder = TimerThread.shared.schedule(at: .now + sessionTimeout) { [logger = configuration.logger] in
             logger.report(.warning, "the shutdown is still waiting for holders to release their locks")
         }
-        // If the session expires in the meantime, the client opens another one, which has to be drained too.
-        var last: Promise<Void>?
-        while let drained = beginShutdown(.draining), drained !== last {
-            guard await drained.valueUnlessCancelled() != nil else { break }
-            last = drained
+        let bodies = await bodiesThatMayAwait {
+            // If the session expires in the meantime, the client opens another one, which has to be drained too.
+            var last: Promise<Void>?
+            while let drained = beginShutdown(.draining), drained !== last {
+                guard await drained.valueUnlessCancelled() != nil else { break }
+                last = drained
+            }
         }
         TimerThread.shared.cancel(reminder)
-        await stopHoldersAndClose()
+        await stopHoldersAndClose(notAwaiting: bodies)
+    }
+
+    private func shutDownInBackground() {
+        _ = beginShutdown(.draining)
+        Task.detached { await self.shutDown() }
+    }
+
+    private var isAwaitedByOwnBody: Bool {
+        RunningBody.enclosing.contains { $0.awaitsCurrentTask && $0.body.belongs(to: self) }
+    }
+
+    /// Runs `wait`. If it is cancelled, returns this client's bodies that started or cancelled the calling task.
+    private func bodiesThatMayAwait(_ wait: () async -> Void) async -> [RunningBody] {
+        let cancellers = Promise<[RunningBody.Enclosing]>()
+        await withTaskCancellationHandler {
+            await wait()
+        } onCancel: {
+            // The handler runs in the task that calls `cancel()`.
+            cancellers.resolve(RunningBody.enclosing)
+        }
+        guard Task.isCancelled else { return [] }
+        return (RunningBody.enclosing + (cancellers.current ?? [])).map(\.body).filter { $0.belongs(to: self) }
+    }
+
+    /// Like ``stopHoldersAndClose()``, but returns early if one of `bodies` is still running half a second after its
+    /// cancellation, because that body may be awaiting the caller. The client then closes in the background.
+    private func stopHoldersAndClose(notAwaiting bodies: [RunningBody]) async {
+        guard !bodies.isEmpty else { return await stopHoldersAndClose() }
+        let mayReturn = Promise<Void>()
+        _ = beginShutdown(.closing)
+        Task.detached {
+            await self.stopHoldersAndClose()
+            mayReturn.resolve(())
+        }
+        // Leave most of a short session timeout to the body, which can stop only after this call has returned.
+        let timer = TimerThread.shared.schedule(at: .now + min(.milliseconds(500), sessionTimeout / 4)) {
+            if bodies.contains(where: { $0.holder != nil }) { mayReturn.resolve(()) }
+        }
+        await mayReturn.value()
+        TimerThread.shared.cancel(timer)
     }
 
     /// Reports every lease as lost, waits at most one session timeout for the holders to stop, and closes the client.
@@ -74,6 +141,7 @@ extension ZooKeeperClient {
     /// Returns a promise that resolves when the current session has no holders left; `nil` if there is no session.
     private func beginShutdown(_ stage: ShutdownStage) -> Promise<Void>? {
         keeper.core.withLock { $0.shutdownStage = max($0.shutdownStage ?? stage, stage) }
+        shutdownBegan.resolve(())
         return keeper.currentSession?.beginShutdown(stage)
     }
 

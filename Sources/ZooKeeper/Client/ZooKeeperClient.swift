@@ -26,6 +26,8 @@ public final class ZooKeeperClient: Sendable {
     /// Storage in which a dependent module can keep its per-client state.
     package let attachment = Locked<(any Sendable)?>(nil)
     package let bodyCancellations = BodyCancellations()
+    /// Resolves when a shutdown begins.
+    package let shutdownBegan = Promise<Void>()
 
     private init(
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?

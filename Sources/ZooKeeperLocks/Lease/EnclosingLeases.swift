@@ -9,14 +9,14 @@ struct EnclosingLeases {
     }
 
     /// The leases that have not been released, innermost last. A lost lease counts, since its znode may still exist.
-    private var entries: [(lease: Lease, awaitsCurrentTask: Bool)]
+    private var entries: [(lease: Lease, enclosing: RunningBody.Enclosing)]
 
     init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
         entries = bodies.compactMap { enclosing in
             guard enclosing.body.belongs(to: client), let lease = enclosing.body.lease, !lease.isLockReleased else {
                 return nil
             }
-            return (lease, enclosing.awaitsCurrentTask)
+            return (lease, enclosing)
         }
     }
 
@@ -24,7 +24,15 @@ struct EnclosingLeases {
     /// cancels the current task and so ends any wait.
     var awaitingCurrentTask: EnclosingLeases {
         var result = self
-        result.entries = entries.filter { $0.awaitsCurrentTask && $0.lease.currentLoss() == nil }
+        result.entries = entries.filter { $0.enclosing.awaitsCurrentTask && $0.lease.currentLoss() == nil }
+        return result
+    }
+
+    /// The leases whose bodies are suspended in the current call, and so can neither cancel it nor release the lease.
+    /// Lost leases are excluded.
+    var heldByCurrentTask: EnclosingLeases {
+        var result = awaitingCurrentTask
+        result.entries.removeAll { $0.enclosing.taskDistance > 0 }
         return result
     }
 

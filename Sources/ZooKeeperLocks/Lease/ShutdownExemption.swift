@@ -2,10 +2,29 @@ import ZooKeeper
 
 /// Whether a request continues during a graceful shutdown, because a holder may need it in order to finish.
 struct ShutdownExemption {
+    /// The bodies on whose behalf a request continues.
+    struct Sponsors: Sendable {
+        /// Whether one of the bodies awaits the request, and so cannot end before it does.
+        private(set) var awaitRequest = false
+        private(set) var bodies: [RunningBody] = []
+
+        fileprivate mutating func add(_ enclosing: RunningBody.Enclosing) {
+            if enclosing.awaitsCurrentTask { awaitRequest = true }
+            bodies.append(enclosing.body)
+        }
+    }
+
+    /// How many nested tasks may lie between a body that began during a shutdown and an exempt request. Without a
+    /// limit, the shutdown would never end if each body awaited a task that runs the next one.
+    static let maximumTaskDistance = 8
+
+    private(set) var clientSponsors = Sponsors()
+    private(set) var serviceSponsors = Sponsors()
+
     /// Whether the request outlasts `shutDown()` of its client.
-    private(set) var fromClient = false
+    var fromClient: Bool { !clientSponsors.bodies.isEmpty }
     /// Whether the request outlasts the graceful shutdown of the calling task's service.
-    private(set) var fromService = false
+    var fromService: Bool { !serviceSponsors.bodies.isEmpty }
 
     static let none = ShutdownExemption()
 }
@@ -17,6 +36,7 @@ extension ShutdownExemption {
     ///   - bodies: The bodies that enclose the calling task.
     init(for paths: [NodePath], on client: ZooKeeperClient?, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing)
     {
+        var isTooDeep = false
         for enclosing in bodies {
             let lease = enclosing.body.lease
             // An elected service receives the shutdown itself, so its waits end like those of any other service.
@@ -28,8 +48,25 @@ extension ShutdownExemption {
                 self = .none
                 continue
             }
-            fromService = true
-            if let client, enclosing.body.belongs(to: client) { fromClient = true }
+            serviceSponsors.add(enclosing)
+            guard let client, enclosing.body.belongs(to: client) else { continue }
+            if enclosing.body.beganDuringShutdown {
+                if enclosing.taskDistance > Self.maximumTaskDistance { isTooDeep = true }
+                // If such a body could exempt tasks that outlive it, each holder could leave a successor behind.
+                guard enclosing.awaitsCurrentTask else { continue }
+            }
+            clientSponsors.add(enclosing)
         }
+        if isTooDeep { clientSponsors = Sponsors() }
+    }
+
+    /// Returns whether the current task may share the lease of an enclosing body while `client` is shutting down.
+    ///
+    /// Such a call waits in no queue, so it is rejected only to end a chain of bodies that began during the shutdown.
+    static func allowsJoining(on client: ZooKeeperClient) -> Bool {
+        let bodies = RunningBody.enclosing.filter { $0.body.belongs(to: client) }
+        let late = bodies.filter(\.body.beganDuringShutdown)
+        guard late.allSatisfy({ $0.taskDistance <= maximumTaskDistance }) else { return false }
+        return bodies.contains { $0.awaitsCurrentTask || !$0.body.beganDuringShutdown }
     }
 }

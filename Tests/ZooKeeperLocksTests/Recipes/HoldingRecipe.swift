@@ -1,3 +1,4 @@
+import TestSupport
 import ZooKeeper
 import ZooKeeperLocks
 
@@ -26,6 +27,21 @@ enum HoldingRecipe: CaseIterable, Sendable {
                 try await body(lease)
                 return []
             }
+        }
+    }
+
+    /// Waits until a call waits behind a holder on the same client.
+    func waitForOneWaiter(on client: ZooKeeperClient, at path: String = "/resource") async throws {
+        guard self == .turn else { return try await waitForChildren(of: queue(at: path), client, count: 2) }
+        // A task that waits for its turn has no znode, but counts as ahead of later requests.
+        while true {
+            do {
+                try await run(on: client, at: path, timeout: .zero) { _ in }
+            } catch {
+                guard case LockError.timedOut(_, let ahead, _) = error else { throw error }
+                if ahead == 2 { return }
+            }
+            await Task.yield()
         }
     }
 

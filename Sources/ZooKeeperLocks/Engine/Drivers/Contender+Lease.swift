@@ -99,6 +99,8 @@ extension Contender: LeaseHolder {
     func release() async {
         requestRelease()
         guard configuration.awaitsRelease else { return }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [driver] in driver.cleanupTimedOut() }
+        defer { enclosingLoss?.end() }
         await withUnsafeContinuation { waiter in
             let isComplete = state.withLock { state in
                 if !state.isReleaseComplete { state.releaseWaiters.append(waiter) }

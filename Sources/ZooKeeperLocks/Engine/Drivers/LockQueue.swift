@@ -54,12 +54,15 @@ final class LockQueue: Sendable {
     /// Enters `contender` into its queues and waits for the lease.
     func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
         let wait = ObservedWait(self)
-        let endsWithService = plan.endsWithService
+        let (endsWithService, enclosingLoss) = (plan.endsWithService, plan.enclosingLoss)
+        enclosingLoss?.observe { contender.driver.cleanupTimedOut() }
+        plan.exemptionExpiry?.observe { contender.abandonWait(.shuttingDown) }
         await ServiceShutdown.observe {
             await withTaskCancellationHandler {
                 await withUnsafeContinuation { contender.wait($0, within: plan.timeout) }
             } onCancel: {
                 contender.abandonWait(.cancelled)
+                enclosingLoss?.notifyAgain()
             }
         } onShutdown: {
             if endsWithService { contender.abandonWait(.shuttingDown) }

@@ -6,7 +6,7 @@ struct WaitPlan: Sendable {
     private indirect enum Obstacle: Sendable {
         /// The caller's service is shutting down, so the call takes the lock only if it is free.
         case shutdown
-        /// The caller holds the lock itself, so the wait can only time out.
+        /// A body that awaits the caller holds the lock, which explains a timeout.
         case ownLease(EnclosingLeases.Conflict)
         /// The body that started the calling task holds the lock. The timer logs a warning if the wait is long.
         case parentBodyLease(TimerThread.ID)
@@ -24,6 +24,10 @@ struct WaitPlan: Sendable {
     private var obstacle: Obstacle?
     /// Set if the caller holds other locks while it waits.
     private(set) var nested: NestedWait?
+    /// Set if a body awaits the call. The wait must then observe it, and stop waiting for its cleanup after a loss.
+    private(set) var enclosingLoss: EnclosingLoss?
+    /// Set if the call's exemption from a shutdown can expire. The wait must then observe it.
+    private(set) var exemptionExpiry: ExemptionExpiry?
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
@@ -36,6 +40,7 @@ struct WaitPlan: Sendable {
             bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown
             ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         isForHolder = exemption.fromClient
+        if !bodies.isEmpty { enclosingLoss = EnclosingLoss(in: bodies, ignoring: nil) }
         guard timeout != .zero else {
             endsWithService = false
             return
@@ -48,12 +53,13 @@ struct WaitPlan: Sendable {
             return
         }
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet, !Task.isCancelled else { return }
+        exemptionExpiry = ExemptionExpiry(exemption, on: lockQueue.client)
         let held = EnclosingLeases(of: lockQueue.client, in: bodies)
         let requested = paths ?? [lockQueue.path]
-        if let conflict = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested) {
-            guard timeout != nil else { throw Self.deadlock(conflict, lockQueue, isMultiLock: paths != nil) }
-            obstacle = .ownLease(conflict)
-        } else if timeout == nil, let conflict = held.conflict(with: lockQueue.policy, on: requested) {
+        if timeout != nil {
+            obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map { .ownLease($0) }
+        } else if let conflict = held.conflict(with: lockQueue.policy, on: requested) {
+            try Self.checkForSelfDeadlock(lockQueue, paths: paths, holding: held)
             let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
                 guard conflict.lease.isHeld else { return }
                 conflict.warn(
@@ -72,6 +78,8 @@ struct WaitPlan: Sendable {
     /// Must be called when the wait has ended.
     func end() {
         nested?.end()
+        enclosingLoss?.end()
+        exemptionExpiry?.end()
         if case .parentBodyLease(let timer) = obstacle { TimerThread.shared.cancel(timer) }
     }
 
@@ -87,6 +95,18 @@ struct WaitPlan: Sendable {
             return .timedOut(path, ahead: ahead, holder: holder)
         case .parentBodyLease, nil: return error
         }
+    }
+
+    /// Throws ``LockError/wouldDeadlock(_:_:)`` if a wait without a timeout could never end.
+    ///
+    /// That is certain only in a body's own task. While any other task waits, the body can still cancel that task or
+    /// release the lock.
+    static func checkForSelfDeadlock(
+        _ lockQueue: LockQueue, paths: [NodePath]? = nil, holding held: EnclosingLeases
+    ) throws(LockError) {
+        guard let conflict = held.heldByCurrentTask.conflict(with: lockQueue.policy, on: paths ?? [lockQueue.path])
+        else { return }
+        throw deadlock(conflict, lockQueue, isMultiLock: paths != nil)
     }
 
     private static func deadlock(

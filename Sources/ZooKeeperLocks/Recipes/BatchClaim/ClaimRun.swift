@@ -19,6 +19,8 @@ final class ClaimRun: Sendable {
         var claims: [Int: ItemClaim] = [:]
         var obtained: [Obtained] = []
         var isFinished = false
+        /// Set once the run has failed and only waits for its cleanup.
+        var failure: RequestFailure?
     }
 
     private let recipe: BatchClaim
@@ -43,12 +45,17 @@ final class ClaimRun: Sendable {
     }
 
     func run() async -> Outcome {
-        await withTaskCancellationHandler {
+        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { [self] in
+            if let failure = core.withLock(\.failure) { outcome.resolve(.failure(failure)) }
+        }
+        defer { enclosingLoss?.end() }
+        return await withTaskCancellationHandler {
             // This does nothing if the task has already been cancelled.
             advance()
             return await outcome.value()
         } onCancel: {
             end(RequestFailure(.cancelled))
+            enclosingLoss?.notifyAgain()
         }
     }
 
@@ -207,7 +214,7 @@ final class ClaimRun: Sendable {
     private func end(_ failure: RequestFailure) {
         let removals = core.withLock { core -> [ClaimRemoval]? in
             guard !core.isFinished else { return nil }
-            core.isFinished = true
+            (core.isFinished, core.failure) = (true, failure)
             defer { core.obtained = [] }
             return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt) }
         }

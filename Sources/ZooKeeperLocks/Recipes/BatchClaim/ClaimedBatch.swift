@@ -210,7 +210,9 @@ public final class ClaimedBatch: Sendable {
             done.resolve(())
         }
         let timer = TimerThread.shared.schedule(at: .now + ClaimRemoval.waitTimeout) { done.resolve(()) }
+        let enclosingLoss = EnclosingLoss.ofCurrentTask()?.observe { done.resolve(()) }
         await done.value()
+        enclosingLoss?.end()
         TimerThread.shared.cancel(timer)
     }
 

@@ -16,6 +16,10 @@ extension RunOnce {
     func waitForResultOrLock(
         _ evaluator: RunOnceEvaluator, within timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> WaitOutcome {
+        // The lock is requested in a child task, which cannot detect that the caller is the holder.
+        if timeout == nil, !Task.isCancelled {
+            try WaitPlan.checkForSelfDeadlock(lock.queue, holding: EnclosingLeases(of: client))
+        }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {
                 do throws(LockError) {

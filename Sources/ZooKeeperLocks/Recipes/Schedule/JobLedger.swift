@@ -89,22 +89,32 @@ package struct JobLedger: Sendable {
     /// The write is retried for two session timeouts, even after the lease has expired locally. The servers accept it
     /// for as long as the runner's znode exists, and giving up would make another instance repeat finished work.
     ///
+    /// If the job runs inside another body and that body loses its lease, the call returns immediately. The write then
+    /// continues in the background, and the job's lock is released after it.
+    ///
     /// - Parameter failure: The description of the error, or `nil` if the period is complete.
     package func finish(_ attempt: Attempt, failure: String?, holding lease: Lease) async throws(LockError) {
         let record = attempt.record.finished(after: .now - attempt.start, failure: failure)
         let deadline = ContinuousClock.now + (lease.contender.session?.timeout ?? .zero) * 2
-        let write = Task.detached { () -> LockError? in
+        let outcome = Promise<LockError?>()
+        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { outcome.resolve(nil) }
+        defer { enclosingLoss?.end() }
+        let defersRelease = enclosingLoss != nil && lease.deferRelease()
+        Task.detached {
+            var failure: LockError?
             do throws(LockError) {
                 let stat = try await RetryDeadline.until(deadline).perform(on: path) {
                     () async throws(ZooKeeperError) in
                     try await self.write(record.data, replacing: attempt.version, holding: lease)
                 }
-                return stat == nil ? Self.lost(lease) : nil
+                if stat == nil { failure = Self.lost(lease) }
             } catch {
-                return error
+                failure = error
             }
+            if defersRelease { lease.allowRelease() }
+            outcome.resolve(failure)
         }
-        if let error = await write.value { throw error }
+        if let error = await outcome.value() { throw error }
     }
 
     /// Writes the record if the lease's znode exists. It is safe to repeat this call after a lost response.

@@ -118,6 +118,8 @@ struct JobRunner: Sendable {
         } catch {
             failure = "\(lease.currentLoss().map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
         }
+        // The application's work has ended, so it is not at fault if recording the outcome outlasts the lease.
+        _ = lease.currentLoss(.ended)
         let number = attempt.record.attempt
         if let failure {
             let isLast = number >= job.options.maximumAttempts

@@ -179,6 +179,14 @@ public final class MemoryEnsemble: Sendable {
         try await change("drop", client) { $0.dropNextWriteReply(of: $1) }
     }
 
+    /// Runs `body` while the servers keep their connections but respond to nothing. Do not close a client or inject
+    /// another fault in `body`, because those calls wait for the servers.
+    package func whilePaused<R>(_ body: () async throws -> R) async rethrows -> R {
+        runtime.pause()
+        defer { runtime.resume() }
+        return try await body()
+    }
+
     /// Moves the servers' wall clock forward, or backward if `change` is negative.
     package func moveClock(by change: Duration) async {
         await runtime.value { $0.moveClock(by: change.milliseconds) }

@@ -46,6 +46,10 @@ final class MemoryRuntime: Sendable {
         return await result.value()
     }
 
+    /// Stops running steps until ``resume()`` is called.
+    func pause() { queue.suspend() }
+    func resume() { queue.resume() }
+
     private func run(_ body: @Sendable (inout MemoryState) -> Void) {
         let elapsed = (ContinuousClock.now - start).milliseconds
         let notifications = state.withLock { state in

@@ -9,6 +9,8 @@ import ZooKeeperTestKit
     /// The read-write lock rejects every nested request, including those with a timeout or from unstructured tasks.
     private static let waitingRecipes = HoldingRecipe.allCases.filter { $0 != .writeLock }
 
+    private struct Finished: Error {}
+
     private func expectDeadlock(_ call: () async throws -> Void) async {
         let error = await #expect(throws: LockError.self) { try await call() }
         if case .wouldDeadlock? = error { return }
@@ -16,23 +18,81 @@ import ZooKeeperTestKit
     }
 
     @Test(arguments: HoldingRecipe.allCases)
-    func nestedUnboundedWaitThrowsFromTheBodyAndItsChildTasks(_ recipe: HoldingRecipe) async throws {
+    func nestedUnboundedWaitThrowsInTheBodysOwnTask(_ recipe: HoldingRecipe) async throws {
         try await MemoryEnsemble().with { client in
             // The outer call is made inside a task group, where Swift treats task-local bindings specially.
             try await withThrowingTaskGroup(of: Void.self) { _ in
                 try await recipe.run(on: client) { lease in
                     await expectDeadlock { try await recipe.run(on: client) { _ in } }
-                    await expectDeadlock {
-                        async let child: Void = recipe.run(on: client) { _ in }
-                        try await child
-                    }
                     try await client.lock("/unrelated").withLock { _ in
-                        await expectDeadlock {
-                            try await within(.seconds(30)) { try await recipe.run(on: client) { _ in } }
-                        }
+                        await expectDeadlock { try await recipe.run(on: client) { _ in } }
                     }
                     try lease.checkHeld()
                 }
+            }
+        }
+    }
+
+    @Test(arguments: waitingRecipes, [false, true])
+    func childTaskAcquiresTheLockAfterTheBodyReleasesIt(_ recipe: HoldingRecipe, isInOtherBody: Bool) async throws {
+        let client = try await MemoryEnsemble().connect()
+        await #expect(throws: Finished.self) {
+            try await recipe.run(on: client) { lease in
+                @Sendable func requeue() async throws {
+                    try await recipe.run(on: client) { #expect($0.fencingToken > lease.fencingToken) }
+                }
+                try await withThrowingTaskGroup { group in
+                    group.addTask {
+                        guard isInOtherBody else { return try await requeue() }
+                        try await client.lock("/unrelated").withLock { _ in try await requeue() }
+                    }
+                    group.addTask {
+                        try await recipe.waitForOneWaiter(on: client)
+                        await lease.release()
+                    }
+                    for try await _ in group {}
+                }
+                // The lease is released, so a `RunOnce` must not try to store a result.
+                throw Finished()
+            }
+        }
+        await client.close()
+    }
+
+    @Test(arguments: waitingRecipes)
+    func childTaskThatWaitsForItsBodyLogsAWarningAndCanBeCancelled(_ recipe: HoldingRecipe) async throws {
+        let lines = Recorder<String>()
+        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
+            try await recipe.run(on: client) { lease in
+                try await withThrowingTaskGroup { group in
+                    group.addTask { try await recipe.run(on: client) { _ in } }
+                    group.addTask { try await lines.line(containing: "they are deadlocked") }
+                    try await group.next()
+                    group.cancelAll()
+                }
+                try lease.checkHeld()
+            }
+        }
+    }
+
+    @Test func childTaskWaitsBehindAWaiterThatNeedsTheOuterPermit() async throws {
+        try await MemoryEnsemble().with { client in
+            let semaphore = try client.semaphore("/permits", permits: 2)
+            try await semaphore.withPermits { lease in
+                let waiter = Task.detached { try await semaphore.withPermits(2) { _ in } }
+                try await waitForChildren(of: semaphore.path, client, count: 2)
+                // The child task reports its position when it reads the queue, and so has seen that waiter.
+                let hasReadQueue = Promise<Void>()
+                try await withThrowingTaskGroup { group in
+                    group.addTask {
+                        defer { hasReadQueue.resolve(()) }
+                        try await semaphore.acquire(onPosition: { _ in hasReadQueue.resolve(()) }).release()
+                    }
+                    await hasReadQueue.value()
+                    await lease.release()
+                    try await group.waitForAll()
+                }
+                try await waiter.value
             }
         }
     }
@@ -140,10 +200,15 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func shutDownInsideABodyReturnsAndClosesTheClientAfterTheBody() async throws {
+    @Test(arguments: [false, true])
+    func shutDownInsideABodyReturnsAndClosesTheClientAfterTheBody(isInChildTask: Bool) async throws {
         let client = try await MemoryEnsemble().connect()
         try await client.lock("/lock").withLock { lease in
-            await client.shutDown()
+            if isInChildTask {
+                try await within(.seconds(30)) { await client.shutDown() }
+            } else {
+                await client.shutDown()
+            }
             try await lease.proveHeld()
         }
         #expect(await first(of: client.states) { $0 == .closed } != nil)

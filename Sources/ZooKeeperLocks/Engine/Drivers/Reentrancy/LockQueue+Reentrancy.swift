@@ -53,6 +53,10 @@ extension LockQueue {
         }
         try checkNotLost()
         if Task.isCancelled { throw .cancelled(path) }
+        // A chain of tasks that each join the previous one would keep the lock and delay a shutdown indefinitely.
+        if client.isShuttingDown, !ShutdownExemption.allowsJoining(on: client) {
+            throw .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))
+        }
         switch await outer.admit(as: policy.claim, until: deadline) {
         case .ended: return nil
         case .cancelled:

@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 extension ProcessTurns {
@@ -65,11 +66,14 @@ extension ProcessTurns {
                     if let waiter { self?.leave(waiter, .timedOut) }
                 })
         }
+        let enclosingLoss = plan.enclosingLoss?.observe { [self] in stopAwaitingWithdrawal(of: waiter) }
+        plan.exemptionExpiry?.observe { [self] in leave(waiter, .shuttingDown) }
         await ServiceShutdown.observe {
             await withTaskCancellationHandler {
                 await withUnsafeContinuation { waiter.wait($0) }
             } onCancel: {
                 leave(waiter, .cancelled)
+                enclosingLoss?.notifyAgain()
             }
         } onShutdown: { [self] in
             if endsWithService { leave(waiter, .shuttingDown) }
@@ -81,6 +85,14 @@ extension ProcessTurns {
         case .contenderExited(let reason, let contender): throw await error(reason, contender)
         case nil: throw .cancelled(lockQueue.path)
         }
+    }
+
+    /// Resumes `waiter` if it has stopped waiting for a turn, and only waits for the contender to leave the queue.
+    private func stopAwaitingWithdrawal(of waiter: TurnWaiter) {
+        let contender = state.withLock { state in
+            state.leaving.first { $0.value === waiter }.flatMap { state.contenders[$0.key] }
+        }
+        contender?.driver.cleanupTimedOut()
     }
 
     /// Returns the error for a task that stopped waiting while other tasks in this process continue to wait.

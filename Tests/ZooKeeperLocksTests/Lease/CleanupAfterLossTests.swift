@@ -1,0 +1,155 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
+
+/// Once a body has lost its lease, the library's own waits neither delay the body nor get it reported in the log.
+@Suite(.lightweight) struct CleanupAfterLossTests {
+    /// Runs `nested` in a body, on a second ensemble. That ensemble stops responding once `isReady` returns, and the
+    /// body then loses its lease. Expects the body to end without the wait for a cleanup, and the cleanup to follow.
+    private func expectPromptEnd(
+        leaving path: NodePath, contenders: Int = 0, isBatch: Bool = false,
+        _ nested: @escaping @Sendable (ZooKeeperClient) async throws -> Void,
+        prepare: (ZooKeeperClient) async throws -> Void = { _ in },
+        isReady: (ZooKeeperClient) async throws -> Void, whilePaused: () async throws -> Void = {},
+        afterwards: (ZooKeeperClient) async throws -> Void = { _ in }
+    ) async throws {
+        let (first, second) = (MemoryEnsemble(), MemoryEnsemble(tickTime: .seconds(5)))
+        let outer = try await first.connect(.quiet("memory:2181"))
+        let inner = try await second.connect(.quiet("memory:2181", sessionTimeout: .seconds(100)))
+        try await prepare(inner)
+        let holder = Task {
+            guard isBatch else { return try await outer.lock("/outer").withLock { _ in try await nested(inner) } }
+            try await outer.batchClaim("/outer").withBatch(of: ["1"], upTo: 1) { _ in try await nested(inner) }
+        }
+        try await isReady(inner)
+        try await second.whilePaused {
+            let start = ContinuousClock.now
+            try await whilePaused()
+            try await first.expireSession(of: outer)
+            await #expect(throws: LockError.self) { try await holder.value }
+            #expect(.now - start < Contender.cleanupTimeout * 0.9)
+        }
+        try await within(.seconds(30)) { try await waitForChildren(of: path, inner, count: contenders) }
+        try await afterwards(inner)
+        await outer.close()
+        await inner.close()
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases, [false, true])
+    func nestedWaitLeavesItsQueueInTheBackground(_ recipe: HoldingRecipe, isBatch: Bool) async throws {
+        var blocker: Lease?
+        let path = try recipe.queue()
+        try await expectPromptEnd(leaving: path, contenders: 1, isBatch: isBatch) { client in
+            try await recipe.run(on: client) { _ in }
+        } prepare: { client in
+            blocker =
+                switch recipe {
+                case .permit: try await client.semaphore("/resource", permits: 1).acquire()
+                case .stripe: try await client.stripedLock("/resource", stripes: 1).acquire(["key"])
+                default: try await client.lock(path).acquire()
+                }
+        } isReady: { client in
+            try await waitForChildren(of: path, client, count: 2)
+        }
+        await blocker?.release()
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: HoldingRecipe.allCases, [false, true])
+    func nestedHolderReleasesInTheBackground(_ recipe: HoldingRecipe, endsBeforeLoss: Bool) async throws {
+        let (began, mayEnd, ended) = (Promise<Lease>(), Promise<Void>(), Promise<Void>())
+        try await expectPromptEnd(leaving: recipe.queue()) { client in
+            try await recipe.run(on: client) { lease in
+                began.resolve(lease)
+                _ = await mayEnd.valueUnlessCancelled()
+                throw CancellationError()
+            }
+        } isReady: { _ in
+            await began.value().holder.onRelease { ended.resolve(()) }
+        } whilePaused: {
+            guard endsBeforeLoss else { return }
+            mayEnd.resolve(())
+            await ended.value()
+        }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)), arguments: [false, true])
+    func nestedBatchIsReleasedInTheBackground(isClaiming: Bool) async throws {
+        let (began, mayClaim) = (Promise<Void>(), Promise<Void>())
+        try await expectPromptEnd(leaving: ClaimPaths.claims(NodePath("/rows"))) { client in
+            try await client.batchClaim("/rows").withBatch(of: ["1"], upTo: 1) { _ in
+                began.resolve(())
+                _ = await mayClaim.valueUnlessCancelled()
+                try await client.batchClaim("/rows").withBatch(of: ["2"], upTo: 1) { _ in }
+            }
+        } isReady: { _ in
+            await began.value()
+        } whilePaused: {
+            if isClaiming { mayClaim.resolve(()) }
+        }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100)))
+    func nestedJobRecordsItsOutcomeInTheBackground() async throws {
+        let (began, mayEnd) = (Promise<Void>(), Promise<Void>())
+        let path = try NodePath("/job")
+        try await expectPromptEnd(leaving: path, contenders: 1) { client in
+            try await client.schedule(path, every: .seconds(1_000_000), options: .init(makesUpMissedPeriod: true))
+                .run { _, _ in
+                    began.resolve(())
+                    await mayEnd.value()
+                }
+        } isReady: { _ in
+            await began.value()
+        } whilePaused: {
+            mayEnd.resolve(())
+        } afterwards: { client in
+            let run = try await client.lastRun(ofJobAt: path)
+            #expect(run?.outcome == .succeeded)
+        }
+    }
+
+    /// The job's body has returned, and the lease ends while the client waits to record that.
+    @Test(arguments: [nil, Duration.seconds(2)])
+    func jobIsNotReportedWhileItsOutcomeIsRecorded(maximumHold: Duration?) async throws {
+        let (lines, ensemble) = (Recorder<String>(), MemoryEnsemble(tickTime: .seconds(1)))
+        let configuration = MemoryEnsemble.configuration.with(sessionTimeout: .seconds(4)).logging(to: lines)
+        try await ensemble.with(configuration) { client in
+            let options = ScheduledJob.Options(makesUpMissedPeriod: true, maximumHold: maximumHold)
+            let job = try client.schedule("/job", every: .seconds(1_000_000), options: options)
+            let (began, mayEnd, mayStop) = (Promise<Void>(), Promise<Void>(), Promise<Void>())
+            let instance = Task {
+                try await job.run { _, _ in
+                    began.resolve(())
+                    await mayEnd.value()
+                }
+            }
+            await began.value()
+            // This body is reported once its lease has expired, which shows that the job's check is due too.
+            let isHeld = Promise<Void>()
+            let line = #line + 2
+            let stubborn = Task {
+                try await client.lock("/stubborn").withLock { _ in
+                    isHeld.resolve(())
+                    await mayStop.value()
+                }
+            }
+            await isHeld.value()
+            try await ensemble.whilePaused {
+                mayEnd.resolve(())
+                try await lines.line(containing: "\(#fileID):\(line)")
+                // Timers fire in order, so this one follows the job's check.
+                let isChecked = Promise<Void>()
+                TimerThread.shared.schedule(at: .now + .milliseconds(100)) { isChecked.resolve(()) }
+                await isChecked.value()
+            }
+            await flushLog()
+            #expect(!lines.all.contains { $0.hasPrefix("error") && $0.contains("/job") }, "\(lines.all)")
+            mayStop.resolve(())
+            instance.cancel()
+            _ = await (instance.result, stubborn.result)
+        }
+    }
+}
