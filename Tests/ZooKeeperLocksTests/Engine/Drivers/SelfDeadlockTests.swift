@@ -75,22 +75,25 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The check for a deadlock runs after a request from the body's own task would have thrown.
     @Test func childTaskWaitsBehindAWaiterThatNeedsTheOuterPermit() async throws {
-        try await MemoryEnsemble().with { client in
+        let lines = Recorder<String>()
+        try await MemoryEnsemble().with(MemoryEnsemble.configuration.logging(to: lines)) { client in
             let semaphore = try client.semaphore("/permits", permits: 2)
             try await semaphore.withPermits { lease in
                 let waiter = Task.detached { try await semaphore.withPermits(2) { _ in } }
                 try await waitForChildren(of: semaphore.path, client, count: 2)
-                // The child task reports its position when it reads the queue, and so has seen that waiter.
-                let hasReadQueue = Promise<Void>()
                 try await withThrowingTaskGroup { group in
                     group.addTask {
-                        defer { hasReadQueue.resolve(()) }
-                        try await semaphore.acquire(onPosition: { _ in hasReadQueue.resolve(()) }).release()
+                        try await NestedWait.$checkDelay.withValue(.seconds(3)) {
+                            try await semaphore.withPermits { _ in }
+                        }
                     }
-                    await hasReadQueue.value()
-                    await lease.release()
-                    try await group.waitForAll()
+                    group.addTask {
+                        try await lines.line(containing: "a task is deadlocked")
+                        await lease.release()
+                    }
+                    for try await _ in group {}
                 }
                 try await waiter.value
             }
