@@ -3,7 +3,7 @@ extension Request {
     /// path and the ACL, exceeds its 1 MiB limit.
     static let maximumDataLength = 1_000_000
 
-    /// The error that makes this request invalid regardless of the client's chroot, or `nil` if there is none.
+    /// The error that makes this request invalid even without a chroot, or `nil` if there is none.
     package var validationError: ZooKeeperError? { validationError(prefixLength: 0) }
 
     /// Returns the error that makes this request invalid, or `nil` if it is valid. Call this before passing the request

@@ -29,8 +29,7 @@ extension SessionKeeper {
         parentCreation?.cancel()
         let (session, waiting, inProgress, ending) = core.withLock { core in
             let session = core.session
-            let waiting = core.waiting
-            core.waiting = []
+            let waiting = core.takeWaiting()
             core.session = nil
             core.establishedSession = nil
             let inProgress = [core.opening, core.pendingTakeover].compactMap { $0 }

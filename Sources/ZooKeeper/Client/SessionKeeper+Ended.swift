@@ -64,8 +64,7 @@ extension SessionKeeper {
         let waiting = core.withLock { core -> [Waiter] in
             if isNew { core.rejection = error }
             guard core.permanentRejection != nil else { return [] }
-            defer { core.waiting = [] }
-            return core.waiting
+            return core.takeWaiting()
         }
         for (_, handler) in waiting { handler(.failure(error)) }
         failFirstConnection(error)

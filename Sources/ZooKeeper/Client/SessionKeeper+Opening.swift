@@ -24,7 +24,7 @@ extension SessionKeeper {
             let session = try Session(
                 over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
                 credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
-                logger: logger, metrics: metrics,
+                ephemeralLimit: configuration.maximumEphemeralBytes, logger: logger, metrics: metrics,
                 createChrootParents: { [weak self] in
                     guard let self else { return .chrootMissing }
                     return await createChrootParents(by: $0)

@@ -116,14 +116,28 @@ extension SessionKeeper {
         if core.withLock({ $0.outage != nil && $0.openError?.code != .hostNotFound }) {
             causes += lookups.problems(of: servers.servers)
         }
-        if let code = logOutlet.recentBusyCode { causes.append("\(code): \(code.advice)") }
+        if let code = currentSession?.recentBusyCode { causes.append("\(code): \(code.advice)") }
         return causes.isEmpty ? timeout : "\(timeout) (\(causes.joined(separator: "; ")))"
+    }
+
+    /// The error that has kept the client's requests from being executed, if its code says more than a timeout does.
+    var obstacle: ZooKeeperError? {
+        if let code = currentSession?.recentBusyCode { return ZooKeeperError(code, operation: "", detail: code.advice) }
+        return (core.withLock(\.openError) ?? descriptorShortage).flatMap { $0.code == .tooManySessions ? $0 : nil }
     }
 }
 
 extension ZooKeeperClient {
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.
     package func explaining(_ timeout: String) -> String { keeper.explaining(timeout) }
+
+    /// Returns the error for a call that has timed out because the servers rejected its requests temporarily or the
+    /// process could not open a session. Returns `nil` if neither is the case.
+    package func timeoutError(operation: String, path: NodePath?) -> ZooKeeperError? {
+        keeper.obstacle.map {
+            .timeout(causedBy: $0.code, operation: operation, path: path, detail: "the timeout expired: \($0.detail)")
+        }
+    }
 
     /// Returns why the servers rejected the most recent session, if they did so with this code.
     package func rejectionDetail(for code: ZooKeeperError.Code) -> String? {

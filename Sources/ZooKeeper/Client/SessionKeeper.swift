@@ -13,8 +13,8 @@ final class SessionKeeper: Sendable {
         var credentials: [Credential]
         /// The credentials that the servers have accepted individually.
         var accepted: [Credential] = []
-        /// The requests that are waiting for a session, in order.
-        var waiting: [Waiter] = []
+        /// The requests that are waiting for a session, by ID. There may be as many as there are lock calls.
+        var waiting: [UInt64: Waiter] = [:]
         var lastWaiterID: UInt64 = 0
         /// The session whose first request has received a response.
         var establishedSession: Session?
@@ -48,6 +48,12 @@ final class SessionKeeper: Sendable {
         /// Sessions that have ended but whose threads may still be running.
         var ending: [Session] = []
         var shutdownStage: ShutdownStage?
+
+        /// Removes and returns the requests that are waiting for a session, in order.
+        mutating func takeWaiting() -> [Waiter] {
+            defer { waiting = [:] }
+            return waiting.values.sorted { $0.id < $1.id }
+        }
     }
 
     let configuration: ZooKeeperClient.Configuration
@@ -100,7 +106,9 @@ final class SessionKeeper: Sendable {
         let id = whenSession { next.resolve($0) }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
             let detail = explaining("no session opened in time")
-            next.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: operation, detail: detail)))
+            var error = ZooKeeperError(.requestTimedOut, operation: operation, detail: detail)
+            error.causeOfTimeout = obstacle?.code
+            next.resolve(.failure(error))
         }
         defer {
             TimerThread.shared.cancel(timer)
@@ -129,7 +137,7 @@ final class SessionKeeper: Sendable {
             if broadcast.state == .closed { return (.failure(ZooKeeperError(.closed, operation: "connect")), nil) }
             if let error = core.permanentRejection { return (.failure(error), nil) }
             core.lastWaiterID += 1
-            core.waiting.append((core.lastWaiterID, handler))
+            core.waiting[core.lastWaiterID] = (core.lastWaiterID, handler)
             return (nil, core.lastWaiterID)
         }
         if let now { handler(now) }
@@ -139,9 +147,7 @@ final class SessionKeeper: Sendable {
     /// Removes the handler with this ID if it is still waiting.
     func stopWaiting(_ id: UInt64) {
         // Release the handler outside the lock, because it may be the last owner of an object with a deinit.
-        let waiter = core.withLock { core in
-            core.waiting.firstIndex { $0.id == id }.map { core.waiting.remove(at: $0) }
-        }
+        let waiter = core.withLock { $0.waiting.removeValue(forKey: id) }
         _ = waiter
     }
 
@@ -167,8 +173,7 @@ final class SessionKeeper: Sendable {
             guard broadcast.state != .closed else { return nil }
             if case .ended = session.connectionStatus { return nil }
             core.session = session
-            defer { core.waiting = [] }
-            return core.waiting
+            return core.takeWaiting()
         }
         if let waiting {
             for (_, handler) in waiting { handler(.success(session)) }

@@ -15,6 +15,7 @@ extension ZooKeeperClient.Configuration {
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
+    /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
     /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
     /// | `tls.ca` | `ZOOKEEPER_TLS_CA` | ``TLS/authorityFile`` |
@@ -46,6 +47,7 @@ extension ZooKeeperClient.Configuration {
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
+        maximumEphemeralBytes = try Self.byteCount("ephemeral.limit", config) ?? maximumEphemeralBytes
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
         case (let user?, let password?): credentials = [.digest(user: user, password: password)]
         case (nil, nil): break
@@ -150,6 +152,15 @@ extension ZooKeeperClient.Configuration {
             throw invalidSetting("'\(text)' is not a valid \(key): set it to a number of seconds")
         }
         return .seconds(seconds)
+    }
+
+    private static func byteCount(_ key: ConfigKey, _ config: ConfigReader) throws -> Int? {
+        let text = config.string(forKey: key) ?? config.int(forKey: key)?.description
+        guard text != nil || hasValue(key, config) else { return nil }
+        guard let count = text.flatMap({ Int($0) }) else {
+            throw invalidSetting("\(key) is not a whole number: set it to a number of bytes")
+        }
+        return count
     }
 
     /// A number is rejected instead of converted, because its original spelling, such as `007`, is lost.

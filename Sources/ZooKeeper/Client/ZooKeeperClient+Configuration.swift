@@ -42,6 +42,15 @@ extension ZooKeeperClient {
         /// timeout. If `nil`, the margin is 1/20 of the session timeout.
         public var stopMargin: Duration?
 
+        /// The maximum total size of the paths of a session's ephemeral znodes, in bytes. The default is 2,080,000.
+        ///
+        /// Each znode counts with the length of its path, including the chroot, plus four bytes. A lock call that finds
+        /// no room waits for it. Any other request fails with ``ZooKeeperError/Code/tooManyEphemeralNodes``.
+        ///
+        /// - Warning: A session that exceeds twice the servers' `jute.maxbuffer` stops the servers when it ends, and
+        ///   they cannot restart. Change this value only together with that setting.
+        public var maximumEphemeralBytes = Session.defaultEphemeralLimit
+
         /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
         package var minimumLeaseForHolder = Duration.zero
 
@@ -144,6 +153,11 @@ extension ZooKeeperClient {
                     throw outOfRange(
                         "the stop margin must be between zero and 1/4 of the session timeout, but is \(stopMargin)")
                 }
+            }
+            guard (1...Int(Int32.max)).contains(maximumEphemeralBytes) else {
+                throw ZooKeeperError(
+                    .invalidArgument, operation: "connect",
+                    detail: "maximumEphemeralBytes must be between 1 and \(Int32.max), but is \(maximumEphemeralBytes)")
             }
             if let error = tls?.validationError ?? sasl?.validationError { throw error }
             for credential in credentials {

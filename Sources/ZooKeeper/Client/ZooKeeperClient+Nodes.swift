@@ -5,8 +5,8 @@ extension ZooKeeperClient {
     ///   number that the server appended.
     /// - Throws: ``ZooKeeperError`` with the code `nodeExists`, `noNode` if the parent is missing,
     ///   `noChildrenForEphemerals`, `notAuthorized`, `invalidACL`, `unimplemented` for a TTL mode on a server without
-    ///   extended types, `dataTooLarge`, or one of the errors common to all requests (see ``ZooKeeperClient``). If
-    ///   `outcomeIsUnknown` is set, the znode may have been created.
+    ///   extended types, `dataTooLarge`, `tooManyEphemeralNodes`, or one of the errors common to all requests (see
+    ///   ``ZooKeeperClient``). If `outcomeIsUnknown` is set, the znode may have been created.
     @discardableResult
     public func create(
         _ path: NodePath,
@@ -128,7 +128,7 @@ extension ZooKeeperClient {
     ///
     /// - Returns: The result of each operation.
     /// - Throws: A ``ZooKeeperError`` whose `failedOperation` is the index of the operation that failed and whose code
-    ///   gives the reason.
+    ///   gives the reason. The code is `tooManyEphemeralNodes` if the session has no room for the ephemeral znodes.
     @discardableResult
     public func commit(_ transaction: Transaction) async throws(ZooKeeperError) -> [Transaction.Result] {
         if transaction.isEmpty { return [] }
@@ -155,7 +155,7 @@ extension ZooKeeperClient {
         let mayRepeat = mayRepeat ?? request.isSafeToRetry
         return try await perform(request.operation, request.path, mayRepeat: mayRepeat) {
             session, deadline in
-            await session.perform(request, deadline: deadline)
+            await session.performCounted(request, deadline: deadline)
         }
     }
 
@@ -187,7 +187,9 @@ extension ZooKeeperClient {
             case .failure(let failure) where failure.code == .connectionLost && mayRepeat:
                 continue
             case .failure(let failure):
-                throw failure.error(operation: operation, path: path)
+                var error = failure.error(operation: operation, path: path)
+                if failure.code == .requestTimedOut { error.causeOfTimeout = keeper.obstacle?.code }
+                throw error
             }
         }
     }

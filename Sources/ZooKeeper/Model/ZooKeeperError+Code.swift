@@ -6,7 +6,7 @@ extension ZooKeeperError {
             case notAuthorized, authenticationFailed, invalidACL, quotaExceeded
             case connectionLost, requestTimedOut, sessionExpired, sessionMoved, throttled, notReadOnly
             case connectTimedOut, notZooKeeper, hostNotFound, chrootMissing, tlsFailed
-            case closed, cancelled, tooManyWatches, tooManySessions, libraryMissing
+            case closed, cancelled, tooManyWatches, tooManyEphemeralNodes, tooManySessions, libraryMissing
             case invalidArgument, invalidConnectString, invalidPath, invalidTimeout, dataTooLarge
             case unimplemented, internalInconsistency, sequenceExhausted
             case rolledBack
@@ -95,6 +95,9 @@ extension ZooKeeperError {
         /// The client has too many watches. Adding another would make the packet that restores the watches after a
         /// reconnect too large for the server.
         public static let tooManyWatches = Code(kind: .tooManyWatches)
+        /// The session has no room for more ephemeral znodes; see
+        /// ``ZooKeeperClient/Configuration/maximumEphemeralBytes``.
+        public static let tooManyEphemeralNodes = Code(kind: .tooManyEphemeralNodes)
         /// The process has run out of file descriptors or threads and cannot open another session.
         public static let tooManySessions = Code(kind: .tooManySessions)
         /// ZooKeeper's C client, or a library that TLS or SASL needs, is not installed on this machine.

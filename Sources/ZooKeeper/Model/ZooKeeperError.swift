@@ -47,6 +47,8 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
     public var outcomeIsUnknown: Bool
     /// The index of the operation that caused a transaction to fail.
     public var failedOperation: Int?
+    /// For a call that has timed out, the known reason why it could not succeed in time.
+    package var causeOfTimeout: Code?
 
     /// Creates an error.
     public init(
@@ -63,6 +65,13 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
         self.detail = detail
         self.outcomeIsUnknown = outcomeIsUnknown
         self.failedOperation = failedOperation
+    }
+
+    /// Returns the error for a call that has timed out for a known reason, which becomes the error's code.
+    package static func timeout(causedBy code: Code, operation: String, path: NodePath?, detail: String) -> Self {
+        var error = Self(code, operation: operation, path: path, detail: detail)
+        error.causeOfTimeout = code
+        return error
     }
 
     /// Whether retrying the same request on this client may succeed without any other change.

@@ -72,8 +72,8 @@ struct LogThrottle {
 final class LogSink: Sendable {
     let logger: Logger
     private let throttle = Locked(LogThrottle())
-    /// The most recent temporary rejection by a server, and the time at which such a rejection was last logged.
-    private let busy = Locked<(code: ZooKeeperError.Code, seen: Uptime, logged: Uptime)?>(nil)
+    /// The time at which a temporary rejection by a server was last logged.
+    private let lastBusyReport = Locked<Uptime?>(nil)
 
     init(_ logger: Logger) {
         self.logger = logger
@@ -87,19 +87,14 @@ final class LogSink: Sendable {
     /// their callers see only a delay or a timeout.
     func reportBusyServer(_ code: ZooKeeperError.Code) {
         let now = Uptime.now
-        let isDue = busy.withLock { busy in
-            let recent = busy.flatMap { now - $0.logged < LogThrottle.pause ? $0.logged : nil }
-            busy = (code, now, recent ?? now)
-            return recent == nil
+        let isDue = lastBusyReport.withLock { last in
+            if let last, now - last < LogThrottle.pause { return false }
+            last = now
+            return true
         }
         guard isDue else { return }
         logger.report(
             .warning, "a server rejected a request temporarily",
             metadata: ["zookeeper.error": "\(code): \(code.advice)"])
-    }
-
-    /// The code of a temporary rejection in the last two seconds, which is longer than any pause between retries.
-    var recentBusyCode: ZooKeeperError.Code? {
-        busy.withLock { $0.flatMap { .now - $0.seen < .seconds(2) ? $0.code : nil } }
     }
 }

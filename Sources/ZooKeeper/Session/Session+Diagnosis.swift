@@ -8,7 +8,10 @@ extension Session {
     ) {
         // The server closes the connection next. The C client would reconnect and be rejected indefinitely.
         if error.code.requiresAuthentication, connectionStatus == .connected { end(error.code) }
-        if error.code.isBusy { transport.network?.log.reportBusyServer(error.code) }
+        if error.code.isBusy {
+            core.withLock { $0.lastBusyResponse = (error.code, .now) }
+            transport.network?.log.reportBusyServer(error.code)
+        }
         guard let completion else { return }
         let failure = details.failure(error)
         guard error.mayBeLocalSession else { return completion(.failure(failure)) }
@@ -50,6 +53,11 @@ extension Session {
     /// Returns the failure of TLS or SASL that ended the session with this code, if there was one.
     func rejection(with code: ZooKeeperError.Code) -> ZooKeeperError? {
         transport.network?.rejection.flatMap { $0.code == code ? $0 : nil }
+    }
+
+    /// The code of a temporary rejection in the last two seconds, which is longer than any pause between retries.
+    var recentBusyCode: ZooKeeperError.Code? {
+        core.withLock { $0.lastBusyResponse.flatMap { .now - $0.time < .seconds(2) ? $0.code : nil } }
     }
 
     /// The error detail for a request that has timed out, or an empty string if no cause is known.

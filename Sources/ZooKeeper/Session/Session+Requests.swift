@@ -5,6 +5,9 @@ extension Session {
     ///
     /// `handler` runs exactly once, on the event loop's thread or the timer thread. If the request cannot be submitted,
     /// it runs on the calling thread.
+    ///
+    /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
+    /// ``submitCounted(_:hasReservation:deadline:handler:)``.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,
@@ -15,7 +18,7 @@ extension Session {
             failSharedWatches(core.withLock { core in request.watch.map { core.watches.withdraw($0) } ?? [] })
             return handler(.failure(RequestFailure(error.code, detail: error.detail)))
         }
-        let admission = core.withLock { core -> Admission in
+        let submission = core.withLock { core -> Submission in
             if case .ended(let code) = core.connectionStatus {
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
@@ -25,12 +28,15 @@ extension Session {
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: isSent)))
             return self.admit(request, id, deadline, isSent, &core)
         }
-        switch admission {
+        switch submission {
         case .sent(let id, let epoch): send(request, id, epoch: epoch)
         case .parked: break
         case .rejected(let failure, _): handler(.failure(failure))
         }
     }
+
+    /// Returns whether `request` is valid in this session, whose chroot adds to the size of a transaction.
+    package func accepts(_ request: Request) -> Bool { request.validationError(prefixLength: prefixLength) == nil }
 
     /// Runs `body`, then sends the requests that it submitted as one batch. Use this when one event triggers several
     /// requests.
@@ -38,7 +44,7 @@ extension Session {
         Outbox.open(body)
     }
 
-    private enum Admission {
+    private enum Submission {
         /// The request is sent on the connection numbered `epoch`.
         case sent(RequestID, epoch: UInt64)
         case parked
@@ -48,7 +54,7 @@ extension Session {
 
     private func admit(
         _ request: Request, _ id: RequestID, _ deadline: Uptime, _ isSent: Bool, _ core: inout Core
-    ) -> Admission {
+    ) -> Submission {
         armSweep(deadline, &core)
         if isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request))
@@ -76,7 +82,7 @@ extension Session {
         _ deadline: Uptime,
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
-        let admission = core.withLock { core -> Admission in
+        let submission = core.withLock { core -> Submission in
             let isSent = core.connectionStatus == .connected
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
@@ -90,7 +96,7 @@ extension Session {
             }
             return self.admit(request, id, deadline, isSent, &core)
         }
-        switch admission {
+        switch submission {
         case .sent(let id, let epoch): send(request, id, epoch: epoch)
         case .parked: break
         case .rejected(let failure, let followers):
@@ -220,6 +226,7 @@ extension Session {
             if completion != nil, failure.map(\.isServerResponse) ?? true {
                 core.lease.recordResponse(
                     from: details.start, to: now, isQuorumWrite: details.isWrite && failure == nil)
+                if details.isWrite { core.writeLatency = now - details.start }
             }
             return details
         }

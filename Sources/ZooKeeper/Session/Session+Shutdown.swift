@@ -45,7 +45,13 @@ extension Session {
             finished.resolve(())
             return finished
         }
-        if isNewStage { notify(.shuttingDown(stage)) }
+        if isNewStage {
+            // Notify the latest call first, so that the departure of an earlier one does not admit it.
+            for waiter in core.withLock({ $0.admission.waiters }).reversed() {
+                waiter.admissionChanged(.shuttingDown(stage), in: self)
+            }
+            notify(.shuttingDown(stage))
+        }
         guard isNewWait else { return finished }
         if core.withLock({ $0.shutdownDelayCount == 0 }) { finished.resolve(()) } else { checkForHolders() }
         return finished

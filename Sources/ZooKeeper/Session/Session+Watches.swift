@@ -13,13 +13,15 @@ extension Session {
 
     /// Reserves an entry for a watch that the caller's next request will set. `handler` runs at most once.
     ///
-    /// - Parameter child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
+    /// - Parameters:
+    ///   - child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
+    ///   - isOptional: Whether the caller can continue without the watch, and so leaves room for those that cannot.
     /// - Throws: ``ZooKeeperError/Code/tooManyWatches``, or the error that ended the session.
     package func reserveWatch(
-        on path: NodePath, child: String = "", by request: WatchKind,
+        on path: NodePath, child: String = "", by request: WatchKind, isOptional: Bool = false,
         handler: @escaping WatchHandler
     ) throws(RequestFailure) -> WatchID {
-        try watch { $0.insert(path: path, child: child, list: request.list, handler: handler) }
+        try watch { $0.insert(path: path, child: child, list: request.list, isOptional: isOptional, handler: handler) }
     }
 
     package typealias WatchResponseHandler = @Sendable (Result<Void, RequestFailure>) -> Void

@@ -63,6 +63,15 @@ package final class Session: Sendable {
         var stoppingHolders = 0
         /// See ``Session/orphanedNodes``.
         var orphanedNodes: [NodePath: Set<String>] = [:]
+        var ephemerals: EphemeralLedger
+        var audit = AuditState.idle(until: nil)
+        var admission: AdmissionQueue<any AdmissionWaiter>
+        var admissionDriver = AdmissionDriverState()
+        var verifications = Verifications()
+        /// The time from the submission of the most recently completed write until its response.
+        var writeLatency: Duration?
+        /// The most recent temporary rejection by a server.
+        var lastBusyResponse: (code: ZooKeeperError.Code, time: Uptime)?
     }
 
     let core: Locked<Core>
@@ -92,6 +101,7 @@ package final class Session: Sendable {
         timeout: Duration,
         credentials: [Credential] = [],
         lease: LeaseSettings = LeaseSettings(),
+        ephemeralLimit: Int = defaultEphemeralLimit,
         logger: Logger,
         metrics: ClientMetrics? = nil,
         createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
@@ -105,7 +115,8 @@ package final class Session: Sendable {
         core = Locked(
             Core(
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
-                lease: LeaseRenewal(lease, timeout: timeout)))
+                lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength),
+                admission: AdmissionQueue(limit: ephemeralLimit)))
         _ = observe { [weak self] event in
             if let self { observer(self, event) }
         }
@@ -233,7 +244,12 @@ package final class Session: Sendable {
         }
         guard let ended else { return false }
         core.withLock(\.shutdown)?.finished.resolve(())
+        let queuedCalls = core.withLock { core in
+            defer { core.admission = AdmissionQueue(limit: core.admission.limit) }
+            return core.admission.waiters
+        }
         notify(.ended(code))
+        for waiter in queuedCalls { waiter.admissionChanged(.sessionEnded, in: self) }
         let error = TransportError(code: code, mayBeExecuted: true, detail: rejection(with: code)?.detail ?? "")
         for entry in ended.requests { entry.completion(.failure(entry.details.failure(error))) }
         for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }

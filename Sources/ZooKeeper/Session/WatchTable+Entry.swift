@@ -66,6 +66,8 @@ extension WatchTable {
         init(target: Target, hash: Int) { (self.target, self.hash) = (target, hash) }
 
         var subscribers: [Subscriber] { (first.map { [$0] } ?? []) + others }
+        /// Whether the watch is set but has no subscribers.
+        var isUnused: Bool { isSet && first == nil && others.isEmpty }
         var isAwaitingResponse: Bool {
             first?.isAwaitingResponse ?? false || others.contains(where: \.isAwaitingResponse)
         }

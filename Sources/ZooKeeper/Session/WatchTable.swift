@@ -23,7 +23,13 @@ struct WatchTable {
     /// (`jute.maxbuffer`, 1,048,575 bytes), of which the packet's own overhead uses 28 bytes.
     static let byteBudget = 1_000_000
 
+    /// The part of the budget that optional watches leave free.
+    static let essentialReserve = byteBudget / 32
+
     private var entries = SlotArray<Entry>()
+    /// Whether a watch may have lost its last subscriber since the last search for unused watches found none. Without
+    /// this, a full table would be searched for every watch that it rejects.
+    private var mayHaveUnused = false
     /// Maps the hash of each entry's `target` to the entry's key. If two hashes collide, only one of the entries is
     /// indexed here and can be shared.
     private var keys: [Int: UInt64] = [:]
@@ -56,11 +62,15 @@ struct WatchTable {
     /// Reserves an entry for a watch that the caller's next request will set. Returns `nil` if another watch would
     /// exceed the budget.
     ///
-    /// - Parameter child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
+    /// - Parameters:
+    ///   - child: The name of the child of `path` to watch, or an empty string to watch `path` itself.
+    ///   - isOptional: Whether the caller can continue without the watch.
     mutating func insert(
-        path: NodePath, child: String = "", list: List, handler: @escaping Session.WatchHandler
+        path: NodePath, child: String = "", list: List, isOptional: Bool = false,
+        handler: @escaping Session.WatchHandler
     ) -> WatchID? {
-        subscribe(Target(path, child: child, list), Handler(notify: handler), nil)?.id
+        let budget = Self.byteBudget - (isOptional ? Self.essentialReserve : 0)
+        return subscribe(Target(path, child: child, list), Handler(notify: handler), nil, budget: budget)?.id
     }
 
     /// Reserves an entry for a caller that needs only the watch and not the znode's data. No request is needed if the
@@ -76,9 +86,9 @@ struct WatchTable {
 
     /// - Parameter onResponse: The handler for a shared request's response, or `nil` if the subscriber sends its own
     ///   request.
-    private mutating func subscribe(_ target: Target, _ handler: Handler, _ onResponse: ResponseHandler?)
-        -> (id: WatchID, progress: Progress)?
-    {
+    private mutating func subscribe(
+        _ target: Target, _ handler: Handler, _ onResponse: ResponseHandler?, budget: Int = byteBudget
+    ) -> (id: WatchID, progress: Progress)? {
         let hash = target.hashValue
         let number = lastSubscriber &+ 1
         lastSubscriber = number
@@ -98,7 +108,7 @@ struct WatchTable {
             if progress == .requested, let onResponse { followers[known, default: []].append((number, onResponse)) }
             return (WatchID(key: known, subscriber: number), progress)
         }
-        guard bytes + size(of: target) <= Self.byteBudget else { return nil }
+        guard bytes + size(of: target) <= budget else { return nil }
         bytes += size(of: target)
         var entry = Entry(target: target, hash: hash)
         entry.append(Subscriber(handler: handler, number: number))
@@ -151,16 +161,19 @@ struct WatchTable {
             entry.change(id.subscriber) { subscriber in
                 if subscriber?.isAwaitingResponse == true { subscriber?.handler = nil } else { subscriber = nil }
             }
+            if entry.isUnused { mayHaveUnused = true }
         }
     }
 
     /// Returns up to `limit` watches that are set but have no subscribers.
-    func unused(atMost limit: Int) -> [RegisteredWatch] {
+    mutating func unused(atMost limit: Int) -> [RegisteredWatch] {
+        guard mayHaveUnused else { return [] }
         var unused: [RegisteredWatch] = []
         entries.forEach { key, entry in
-            guard unused.count < limit, entry.isSet, entry.first == nil, entry.others.isEmpty else { return }
+            guard unused.count < limit, entry.isUnused else { return }
             unused.append(RegisteredWatch(id: WatchID(key: key), path: entry.target.path, list: entry.target.list))
         }
+        mayHaveUnused = !unused.isEmpty
         return unused
     }
 
@@ -214,7 +227,10 @@ struct WatchTable {
 
     private mutating func removeIfUnused(_ key: UInt64) {
         var isUnused = false
-        entries.change(key) { isUnused = !$0.isSet && !$0.isAwaitingResponse }
+        entries.change(key) { entry in
+            isUnused = !entry.isSet && !entry.isAwaitingResponse
+            if entry.isUnused { mayHaveUnused = true }
+        }
         guard isUnused, let entry = entries.remove(key) else { return }
         if keys[entry.hash] == key { keys[entry.hash] = nil }
         bytes -= size(of: entry.target)

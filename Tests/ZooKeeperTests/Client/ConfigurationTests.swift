@@ -24,6 +24,10 @@ import Testing
         }
     }
 
+    @Test(arguments: [0, -1, Int.max]) func outOfRangeEphemeralLimitIsRejected(limit: Int) {
+        #expect(validationError { $0.maximumEphemeralBytes = limit }?.code == .invalidArgument)
+    }
+
     @Test(arguments: [0, 0.001, 0.05]) func validClockDriftIsPassedToLeaseSettings(drift: Double) {
         #expect(validationError { $0.clockDrift = drift } == nil)
         var configuration = ZooKeeperClient.Configuration(servers: "h:2181")

@@ -23,6 +23,16 @@ import Testing
         }
     }
 
+    @Test func optionalWatchesLeaveRoomForEssentialOnes() {
+        var table = WatchTable(prefixLength: 1_000)
+        var count = 0
+        while table.insert(path: path, child: "\(count)", list: .data, isOptional: true, handler: { _ in }) != nil {
+            count += 1
+        }
+        #expect(table.bytes > WatchTable.byteBudget / 10 * 9)
+        #expect(table.insert(path: path, list: .data) { _ in } != nil)
+    }
+
     @Test func pathIsCountedOncePerWatchList() throws {
         var table = WatchTable(prefixLength: 4)
         let first = try #require(table.insert(path: path, list: .data) { _ in })

@@ -1,0 +1,44 @@
+/// Limits how many contenders of a session enter their queues concurrently. It is a pure value, with no clock or I/O.
+///
+/// A server handles a session's requests in order, so a heartbeat waits behind every entry in flight. The window
+/// therefore follows the latency of writes, as TCP Vegas follows the round-trip time. It grows while writes take little
+/// longer than the fastest one did, and shrinks when they queue for more than 1/48 of the session timeout.
+struct EntryWindow {
+    static let minimumSize = 8.0
+    static let initialSize = 64.0
+    /// Well below the 1,000 outstanding requests at which a server, by default, stops reading from all of its clients.
+    static let maximumSize = 512.0
+
+    private(set) var size = initialSize
+    private(set) var inFlight = 0
+    /// The latency of a write that does not queue behind this session's other requests.
+    private var baseline: Duration?
+
+    /// Whether another entry may start. A large entry may exceed the window, because it could otherwise never start.
+    var hasRoom: Bool { Double(inFlight) < size }
+
+    mutating func begin(weight: Int) { inFlight += weight }
+
+    /// Records that an entry has ended.
+    ///
+    /// - Parameters:
+    ///   - latency: The latency of the session's most recent write, or `nil` if there has been none.
+    ///   - hasBacklog: Whether other entries are waiting for the window.
+    mutating func end(weight: Int, latency: Duration?, sessionTimeout: Duration, hasBacklog: Bool) {
+        inFlight -= weight
+        // The next burst may find slower servers than the last one did.
+        if inFlight == 0, !hasBacklog { size = min(size, Self.initialSize) }
+        guard let latency, hasBacklog || size != Self.initialSize || baseline == nil else { return }
+        let baseline = min(self.baseline ?? latency, latency)
+        self.baseline = baseline
+        let (load, step) = ((latency - baseline) * 48, min(Double(weight), size))
+        if load > sessionTimeout {
+            size = max(Self.minimumSize, size - step / 2)
+            // So few entries cannot be the cause, and sending fewer would only reduce the throughput.
+            if Double(inFlight) < Self.minimumSize { self.baseline = max(baseline, min(latency, sessionTimeout / 16)) }
+        } else {
+            let growth = load * 4 < sessionTimeout ? step : step / 8
+            size = min(size + growth, hasBacklog ? Self.maximumSize : max(size, Self.initialSize))
+        }
+    }
+}

@@ -1,0 +1,102 @@
+import Locking
+
+/// Corrects the ``EphemeralLedger`` when the session is out of room.
+///
+/// The session is not notified when another client deletes one of its ephemeral znodes, and cannot know whether a
+/// create with a lost response succeeded. An audit reads every counted znode to find out.
+extension Session {
+    enum AuditState {
+        case idle(until: Uptime?)
+        /// Each promise is resolved when the audit ends.
+        case running(waiters: [Promise<Void>])
+    }
+
+    private static var maximumConcurrentAuditReads: Int { 32 }
+
+    /// Starts an audit unless one is running, the previous one was too recent, or there is nothing to check.
+    ///
+    /// - Returns: A promise for the end of the audit, or `nil` if none is running.
+    @discardableResult
+    func auditIfDue() -> Promise<Void>? {
+        let ended = Promise<Void>()
+        let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
+            switch core.audit {
+            case .running(let waiters):
+                core.audit = .running(waiters: waiters + [ended])
+                return (true, nil)
+            case .idle(let until):
+                guard !core.ephemerals.isEmpty, until.map({ $0 <= .now }) ?? true else { return (false, nil) }
+                core.audit = .running(waiters: [ended])
+                return (true, core.ephemerals.snapshot)
+            }
+        }
+        if let snapshot { Task.detached { await self.audit(snapshot) } }
+        return isRunning ? ended : nil
+    }
+
+    private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
+        let start = Uptime.now
+        var missing: [NodePath] = []
+        // After a write has completed, the outcome of every earlier write is final.
+        if await perform(.commit([.check(.root, version: nil)]), deadline: .now + timeout).isServerResponse {
+            missing = await notOwned(snapshot.paths)
+            core.withLock { [missing] core in
+                for path in missing { core.ephemerals.recordMissing(path, since: snapshot) }
+            }
+            for prefix in snapshot.unnamed.keys { await findSequentialNodes(withPrefix: prefix, snapshot) }
+        }
+        let freed = missing.reduce(0) { $0 + ephemeralSize(of: $1) }
+        let waiters = core.withLock { core -> [Promise<Void>] in
+            guard case .running(let waiters) = core.audit else { return [] }
+            // A session that really is full must not keep the servers busy with audits.
+            let pause = freed >= core.admission.limit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
+            core.audit = .idle(until: .now + pause)
+            return waiters
+        }
+        admitQueuedCalls()
+        for waiter in waiters { waiter.resolve(()) }
+    }
+
+    private func findSequentialNodes(withPrefix prefix: NodePath, _ snapshot: EphemeralLedger.Snapshot) async {
+        guard let parent = prefix.parent else { return }
+        var candidates: [NodePath] = []
+        switch await perform(.children(parent, watch: nil), deadline: .now + timeout) {
+        case .success(.children(let names, _)):
+            candidates = names.filter { $0.utf8.starts(with: prefix.name.utf8) }.map(parent.appending(unchecked:))
+        case .failure(let failure) where failure.code == .noNode: break
+        case .success, .failure: return
+        }
+        let others = Set(await notOwned(candidates))
+        let found = candidates.filter { !others.contains($0) }
+        core.withLock { $0.ephemerals.recordNames(found, forPrefix: prefix, in: snapshot) }
+    }
+
+    /// Returns the paths that are known not to be ephemeral znodes of this session.
+    private func notOwned(_ paths: [NodePath]) async -> [NodePath] {
+        var result: [NodePath] = []
+        for first in stride(from: 0, to: paths.count, by: Self.maximumConcurrentAuditReads) {
+            guard connectionStatus == .connected else { break }
+            await withTaskGroup(of: NodePath?.self) { group in
+                for path in paths[first...].prefix(Self.maximumConcurrentAuditReads) {
+                    group.addTask { await self.mayOwn(path) ? nil : path }
+                }
+                for await case let path? in group { result.append(path) }
+            }
+        }
+        return result
+    }
+
+    private func mayOwn(_ path: NodePath) async -> Bool {
+        switch await perform(.exists(path, watch: nil), deadline: .now + timeout) {
+        case .success(.stat(let stat)): stat.ephemeralOwner == id
+        case .failure(let failure): failure.code != .noNode
+        case .success: true
+        }
+    }
+}
+
+extension RequestResult {
+    fileprivate var isServerResponse: Bool {
+        if case .failure(let failure) = self { failure.code.isServerResponse } else { true }
+    }
+}

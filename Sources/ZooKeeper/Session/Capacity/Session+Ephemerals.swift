@@ -1,0 +1,105 @@
+import Locking
+
+/// Limits the total length of the session's ephemeral paths.
+///
+/// When a session ends, the leader lists all of those paths in one transaction. If it exceeds the servers' buffer
+/// limit, the followers leave the quorum, and no server that has logged it can restart (ZOOKEEPER-4306).
+///
+/// A contender reserves room for its znodes when it is admitted; see ``AdmissionQueue``. Every other request that may
+/// create or delete an ephemeral znode must be sent through this extension, which counts it in the
+/// ``EphemeralLedger``.
+extension Session {
+    /// With their default settings, the servers accept 2,097,102 bytes of paths. The difference leaves room for the
+    /// duplicate znode that a contender can briefly have after a lost response.
+    static let defaultEphemeralLimit = 2_080_000
+
+    /// Returns the number of bytes that an ephemeral znode at `path` counts towards the limit.
+    package func ephemeralSize(of path: NodePath) -> Int { EphemeralLedger.size(of: path, prefixLength: prefixLength) }
+
+    /// Sends a request like ``submit(_:deadline:handler:)``, and counts its ephemeral znodes.
+    ///
+    /// - Parameter hasReservation: Whether the caller's admission ticket covers the znodes. Otherwise, the request
+    ///   fails with ``ZooKeeperError/Code/tooManyEphemeralNodes`` if there is no room for them.
+    package func submitCounted(
+        _ request: Request, hasReservation: Bool = false, deadline: ContinuousClock.Instant,
+        handler: @escaping @Sendable (RequestResult) -> Void
+    ) {
+        switch beginChange(request, hasReservation: hasReservation) {
+        case .success(let change):
+            submit(request, deadline: deadline) { [self] result in
+                completeChange(change, result)
+                handler(result)
+            }
+        case .failure(let failure):
+            auditIfDue()
+            handler(.failure(failure))
+        }
+    }
+
+    /// Sends a request like ``perform(_:deadline:)``, and counts its ephemeral znodes. If there is no room for them,
+    /// first checks whether other clients have deleted some of the counted znodes.
+    func performCounted(_ request: Request, deadline: ContinuousClock.Instant) async -> RequestResult {
+        var attempt = beginChange(request, hasReservation: false)
+        if case .failure = attempt, let audit = auditIfDue() {
+            let timer = TimerThread.shared.schedule(at: deadline) { audit.resolve(()) }
+            defer { TimerThread.shared.cancel(timer) }
+            guard await audit.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
+            attempt = beginChange(request, hasReservation: false)
+        }
+        switch attempt {
+        case .success(let change):
+            let result = await perform(request, deadline: deadline)
+            completeChange(change, result)
+            return result
+        case .failure(let failure): return .failure(failure)
+        }
+    }
+
+    /// Counts a znode that a contender could not delete, and that therefore outlasts its reservation.
+    ///
+    /// - Parameter isNameKnown: Whether `path` includes the sequence number.
+    package func countOrphan(_ path: NodePath, isNameKnown: Bool) {
+        core.withLock { isNameKnown ? $0.ephemerals.record(path) : $0.ephemerals.recordUnnamed(withPrefix: path) }
+    }
+
+    /// Returns `nil` for a request that cannot affect the count.
+    private func beginChange(
+        _ request: Request, hasReservation: Bool
+    ) -> Result<EphemeralLedger.Change?, RequestFailure> {
+        let operations: [Transaction.Operation]
+        switch request {
+        case .create(let path, _, let mode, _) where mode.isEphemeral:
+            operations = [.create(path, data: [], mode: mode, acl: [])]
+        case .delete(let path, _): operations = [.delete(path, version: nil)]
+        case .commit(let all): operations = all
+        default: return .success(nil)
+        }
+        return core.withLock { core in
+            // A request in a session that has ended is never sent, and must fail with the reason for that.
+            if case .ended = core.connectionStatus { return .success(nil) }
+            let growth = hasReservation ? 0 : core.ephemerals.growth(after: operations)
+            guard growth <= 0 || core.ephemeralBytes + growth <= core.admission.limit else {
+                return .failure(core.noRoomFailure("no room for \(growth) more bytes"))
+            }
+            return .success(core.ephemerals.begin(operations))
+        }
+    }
+
+    private func completeChange(_ change: EphemeralLedger.Change?, _ result: RequestResult) {
+        guard let change else { return }
+        core.withLock { $0.ephemerals.complete(change, result) }
+        admitQueuedCalls()
+    }
+}
+
+extension Session.Core {
+    /// The number of bytes that the session's ephemeral paths may currently occupy.
+    var ephemeralBytes: Int { ephemerals.bytes + admission.reservedBytes }
+
+    func noRoomFailure(_ problem: String) -> RequestFailure {
+        RequestFailure(
+            .tooManyEphemeralNodes,
+            detail: "\(problem): the paths of this session's ephemeral znodes take \(ephemeralBytes) bytes, and "
+                + "maximumEphemeralBytes is \(admission.limit); \(ZooKeeperError.Code.ephemeralRemedy)")
+    }
+}
