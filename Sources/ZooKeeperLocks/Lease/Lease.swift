@@ -143,7 +143,7 @@ public final class Lease: Sendable {
     /// passed to another task.
     public func `guard`(_ transaction: Transaction) -> Transaction {
         var guarded = transaction
-        for node in contender.nodes { guarded.check(node) }
+        for node in contender.guardedNodes() { guarded.check(node) }
         return guarded
     }
 

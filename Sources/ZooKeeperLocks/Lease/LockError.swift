@@ -24,8 +24,11 @@ public import ZooKeeper
 ///   avoid the crash, add a final `catch { throw error }`.
 public indirect enum LockError: Error, Hashable, Sendable {
     /// The lock was not acquired before the timeout. When the queue was last read, `ahead` contenders were ahead of the
-    /// caller, and `holder` was the first of them. Both are `nil` if the server never responded. The caller leaves no
-    /// znode in the queue.
+    /// caller, and `holder` was the first of them. Both are `nil` if the caller never reached the queue. The caller
+    /// leaves no znode in the queue.
+    ///
+    /// If the client knows why a call could not reach the queue in time, it throws ``session(_:)`` with that code
+    /// instead: `throttled`, `notReadOnly`, `sessionMoved`, `tooManySessions` or `tooManyEphemeralNodes`.
     case timedOut(NodePath, ahead: Int?, holder: Holder?)
     /// The calling task was cancelled before the lock was acquired. The caller leaves no znode in the queue.
     case cancelled(NodePath)
@@ -58,6 +61,17 @@ public indirect enum LockError: Error, Hashable, Sendable {
     case notRevocable(NodePath, Holder)
     /// ZooKeeper rejected a request or could not be reached.
     case session(ZooKeeperError)
+}
+
+extension LockError {
+    /// Whether the caller's timeout expired, including a timeout that is reported with the code of its cause.
+    package var isTimeout: Bool {
+        switch self {
+        case .timedOut: true
+        case .session(let error): error.causeOfTimeout == error.code
+        default: false
+        }
+    }
 }
 
 /// The holder of a lock, or the contender that will hold it next.
@@ -117,7 +131,8 @@ extension LockError: CustomStringConvertible {
     private var text: String {
         switch self {
         case .timedOut(let path, let ahead, let holder):
-            "lock \(path): not acquired in time; " + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not respond")
+            "lock \(path): not acquired in time; "
+                + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not respond to this call or to earlier ones")
                 + (holder.map { "; held by \($0)" } ?? "")
                 + (holder?.lockHeldByCaller.map { "; the calling task itself holds \($0), so it waited for itself" }
                     ?? "")

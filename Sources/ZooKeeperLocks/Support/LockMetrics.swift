@@ -70,7 +70,7 @@ struct ObservedWait {
 
         init(_ error: LockError) {
             switch error {
-            case .timedOut: self = .timedOut
+            case _ where error.isTimeout: self = .timedOut
             case .cancelled: self = .cancelled
             // A shutdown ends waits on purpose, so it is not a failure that should raise an alert.
             case .session(let error) where error.code == .closed: self = .cancelled

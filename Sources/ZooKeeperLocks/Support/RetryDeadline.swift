@@ -44,7 +44,11 @@ enum RetryDeadline: Sendable {
                 case .whileHeld: break
                 }
                 if let deadline, ContinuousClock.now >= deadline {
-                    throw .timedOut(lock ?? path, ahead: nil, holder: nil)
+                    guard let cause = error.code.isBusy ? error.code : error.causeOfTimeout else {
+                        throw .timedOut(lock ?? path, ahead: nil, holder: nil)
+                    }
+                    let detail = "the timeout expired: " + (cause.isBusy ? cause.advice : error.detail)
+                    throw .session(.timeout(causedBy: cause, operation: error.operation, path: path, detail: detail))
                 }
                 await error.pauseIfBusy()
             }

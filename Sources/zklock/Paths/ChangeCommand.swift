@@ -63,7 +63,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             }
         } catch {
             await client.close()
-            guard case .timedOut = error else { throw error }
+            guard error.isTimeout else { throw error }
             if mustNotWait {
                 throw LockError.wouldDeadlock(
                     path,

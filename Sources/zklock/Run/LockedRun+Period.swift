@@ -70,9 +70,11 @@ extension LockedRun {
                 limitWaitForRecord()
             case .attemptFinished(let error):
                 if let error {
-                    let isTimeout = if case .timedOut = error { true } else { false }
-                    let reason = isTimeout ? "the servers did not respond in time" : Remedy.message(for: error)
-                    hasTimedOut = isTimeout
+                    let reason =
+                        if case .timedOut = error { "the servers did not respond in time" } else {
+                            Remedy.message(for: error)
+                        }
+                    hasTimedOut = error.isTimeout
                     if failure == nil {
                         reportMissingCompletion(reason)
                         ending = Self.outcome(of: error, attempt.lease)

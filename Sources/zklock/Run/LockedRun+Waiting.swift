@@ -162,7 +162,9 @@ extension LockedRun {
         if let interruption { return RunOutcome(signal: interruption) }
         guard case LockError.timedOut(let path, let ahead, let holder) = error else {
             reporter.error(Remedy.message(for: error))
-            return RunOutcome(.failed)
+            guard (error as? LockError)?.isTimeout == true else { return RunOutcome(.failed) }
+            hasTimedOut = true
+            return plan.conflictExitCode == 0 ? RunOutcome(.failed) : .exit(plan.conflictExitCode)
         }
         hasTimedOut = true
         let known = if let holder { holder } else { await self.holder(of: path) }

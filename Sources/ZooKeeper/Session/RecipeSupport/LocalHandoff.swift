@@ -45,9 +45,9 @@ package final class LocalHandoff: Sendable {
         _ = listener
     }
 
-    /// Removes the znode's listener, if there is one, and calls it on the current thread.
-    package func announce(_ node: String) {
-        let listener = state.withLock { $0.listeners.removeValue(forKey: node) }
-        listener?.handler(node)
+    /// Removes the znode's listener, and returns a function that calls it; `nil` if there is no listener.
+    package func takeAnnouncement(of node: String) -> (@Sendable () -> Void)? {
+        guard let listener = state.withLock({ $0.listeners.removeValue(forKey: node) }) else { return nil }
+        return { listener.handler(node) }
     }
 }

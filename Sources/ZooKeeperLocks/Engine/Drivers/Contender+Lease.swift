@@ -69,6 +69,25 @@ extension Contender: LeaseHolder {
     /// The contender's znodes, one for each queue.
     var nodes: [NodePath] { [node] + state.withLock { $0.grant?.others ?? [] } }
 
+    /// Returns the paths that a guarded transaction must check. They do not exist while another contender holds the
+    /// lock.
+    func guardedNodes() -> [NodePath] {
+        let isHandedOff = state.withLock { state in
+            if state.releaseMode == .undecided { state.releaseMode = .guarded }
+            return state.releaseMode == .handedOff
+        }
+        // The znodes may still exist, but an ephemeral znode never has a child.
+        return isHandedOff ? nodes.map { $0.appending(unchecked: "released") } : nodes
+    }
+
+    /// Returns whether a successor in the same session may be granted the lock before the znodes are deleted.
+    func beginLocalHandoff() -> Bool {
+        state.withLock { state in
+            if state.releaseMode == .undecided { state.releaseMode = .handedOff }
+            return state.releaseMode == .handedOff
+        }
+    }
+
     /// Downgrades the writer that holds the lock to a reader.
     func downgrade() async -> Result<Void, RequestFailure> {
         let promise = Promise<Result<Void, RequestFailure>>()

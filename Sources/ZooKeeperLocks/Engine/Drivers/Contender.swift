@@ -31,6 +31,14 @@ final class Contender: Sendable {
         var reason: QueueMachine.ExitReason
         var ahead: QueueView.Ahead?
         var path: NodePath
+        /// Why a contender that timed out was still waiting in the client.
+        var admissionDelay: Session.AdmissionDelay?
+    }
+
+    /// A successor in the same session can be granted the lock before the holder's znode is deleted. A guarded
+    /// transaction checks only that the znode exists, so a contender allows one or the other, whichever comes first.
+    enum ReleaseMode: Sendable {
+        case undecided, guarded, handedOff
     }
 
     struct State: Sendable {
@@ -45,6 +53,7 @@ final class Contender: Sendable {
         var releaseWaiters: [UnsafeContinuation<Void, Never>] = []
         /// Whether callers of `release()` can stop waiting.
         var isReleaseComplete = false
+        var releaseMode = ReleaseMode.undecided
 
         var grant: Grant? { if case .granted(let grant) = outcome { grant } else { nil } }
     }
@@ -180,7 +189,13 @@ final class Contender: Sendable {
             return lockQueue.error(reason)
         case .timedOut where onlyIfAvailable:
             return lockQueue.noResponseError(on: path)
+        case .timedOut where exitInfo.ahead == nil:
+            return lockQueue.timeoutError(on: path, delay: exitInfo.admissionDelay)
         case .timedOut, .unavailable, .released:
+            // With no contender ahead, the wait was for a quorum write.
+            if exitInfo.ahead?.count == 0, let error = client.timeoutError(operation: "acquire", path: path) {
+                return .session(error)
+            }
             let holder = onlyIfAvailable ? nil : await fetchHolder(exitInfo.ahead, in: path)
             return .timedOut(path, ahead: exitInfo.ahead?.count, holder: holder)
         }

@@ -34,6 +34,15 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// events.
     func whenIdle(_ body: @escaping @Sendable () -> Void)
 
+    /// Gives the contender at least the priority of a call that is nested this deeply.
+    func deepen(to depth: Int)
+
+    /// The room that the contender's znodes take in its session.
+    var reservedBytes: Int { get }
+
+    /// Why the contender is still waiting in the client, if that is known.
+    var admissionDelay: Session.AdmissionDelay? { get }
+
     /// Whether the contender has left every queue.
     var isEnded: Bool { get }
 

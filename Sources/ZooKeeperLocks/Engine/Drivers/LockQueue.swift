@@ -83,7 +83,8 @@ final class LockQueue: Sendable {
         _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) -> Contender {
         let onlyIfAvailable = plan.timeout == .zero
-        let driver = QueueDriver(self, onlyIfAvailable: onlyIfAvailable, nested: plan.nested, onPosition: onPosition)
+        let driver = QueueDriver(
+            self, onlyIfAvailable: onlyIfAvailable, nested: plan.nested, caller: plan.caller, onPosition: onPosition)
         return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
@@ -93,6 +94,20 @@ final class LockQueue: Sendable {
             ZooKeeperError(
                 .requestTimedOut, operation: "acquire", path: path,
                 detail: client.explaining("no response within \(client.configuration.requestTimeout)")))
+    }
+
+    /// Returns the error for a wait that timed out without a position in the queue.
+    ///
+    /// - Parameter delay: Why the contender was still waiting in the client, if it was.
+    func timeoutError(on path: NodePath, delay: Session.AdmissionDelay?) -> LockError {
+        switch delay {
+        case .waiters(let count): .timedOut(path, ahead: count + 1, holder: nil)
+        case .noRoom(let failure):
+            .session(.timeout(causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail))
+        case nil:
+            client.timeoutError(operation: "acquire", path: path).map { .session($0) }
+                ?? .timedOut(path, ahead: nil, holder: nil)
+        }
     }
 
     func validate(timeout: Duration?) throws(LockError) {
@@ -118,7 +133,7 @@ func unlessTimedOut<Held: Sendable>(
     do throws(LockError) {
         return try await LockSpan.expectingTimeout(acquire)
     } catch {
-        if case .timedOut = error { return nil }
+        if error.isTimeout { return nil }
         throw error
     }
 }

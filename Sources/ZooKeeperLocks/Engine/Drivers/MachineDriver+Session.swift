@@ -5,7 +5,9 @@ extension MachineDriver {
     func enterQueue() {
         let wait = client.whenSession { [self] session in
             switch session {
-            case .success(let session): enterQueue(in: session)
+            case .success(let session):
+                if let (path, name) = blockingOrphan(in: session) { return remove(name, at: path, in: session) }
+                requestAdmission(in: session)
             case .failure(let error): post(.sessionEnded(error.code))
             }
         }
@@ -17,8 +19,8 @@ extension MachineDriver {
         if isEnded { client.stopWaitingForSession(wait) }
     }
 
-    private func enterQueue(in session: Session) {
-        if let (path, name) = blockingOrphan(in: session) { return remove(name, at: path, in: session) }
+    /// Enters the queue in a session that has admitted the contender.
+    func enterQueue(in session: Session) {
         let entry = SessionEntry(self, session)
         let (previous, previousObserver) = withCore { core in
             defer {
@@ -145,6 +147,9 @@ extension MachineDriver {
     /// Drops the references to the session and the contender after the contender has left the queue.
     func end() {
         leaveKeys()
+        if let reservation = withCore({ $0.reservation.take() }) {
+            reservation.session.returnTicket(reservation.ticket)
+        }
         let (contender, entry, observer, sessionWait, watches, listWatches) = withCore { core in
             defer {
                 (core.contender, core.entry, core.observer, core.sessionWait) = (nil, nil, nil, nil)

@@ -76,7 +76,9 @@ extension MachineDriver {
     ) throws(RequestFailure) -> (id: WatchID, progress: Session.WatchProgress) {
         let (path, handler) = (path(ofQueue: queue), watchHandler(in: queue, entry))
         if isOwn {
-            return (try entry.session.reserveWatch(on: path, child: name, by: .get, handler: handler), .needsRequest)
+            let watch = try entry.session.reserveWatch(
+                on: path, child: name, by: .get, isOptional: true, handler: handler)
+            return (watch, .needsRequest)
         }
         return try entry.session.joinWatch(on: path, child: name, handler: handler) {
             entry.post(.inQueue(queue, .watched(name, $0)))

@@ -39,13 +39,17 @@ protocol SessionSubscriptions: Equatable, Sendable {
 /// Events are handled one at a time, on the thread that delivers them: a task's thread, the event loop or the timer
 /// thread. If the machine is busy, the thread queues its event and returns. As a result, there is no thread switch
 /// between a response and the next request, and actions are performed in the order in which the machine returned them.
-protocol MachineDriver: ContenderDriver {
+protocol MachineDriver: ContenderDriver, AdmissionWaiter {
     associatedtype Machine: ContenderMachine
     /// The driver's own state, which the machine does not see.
     associatedtype DriverState: Sendable
     typealias Entry = SessionEntry<Self>
 
     var lockQueue: LockQueue { get }
+
+    /// The number of queues.
+    var queueCount: Int { get }
+    var onlyIfAvailable: Bool { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
 
@@ -79,6 +83,11 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// machine.
     var bufferedEvents: [Session.Event]?
     var observer: Session.ObserverID?
+    /// What the calling task holds, which determines the contender's priority for admission.
+    var caller: AdmissionDemand.Caller
+    var reservation: Reservation?
+    /// Notifies successors in the same session, once the delete request of the release has been submitted.
+    var handoffs: [@Sendable () -> Void] = []
     /// The session in which the contender has registered the keys of a keyed lock.
     var keySession: Session?
     /// The contender's registration for the next session, if the client had no session.
@@ -99,8 +108,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var taskToResume: UnsafeContinuation<Void, Never>?
     var idleHandlers: [@Sendable () -> Void] = []
 
-    init(_ machine: Driver.Machine, _ driverState: Driver.DriverState) {
-        (self.machine, self.driverState) = (machine, driverState)
+    init(_ machine: Driver.Machine, _ driverState: Driver.DriverState, caller: AdmissionDemand.Caller) {
+        (self.machine, self.driverState, self.caller) = (machine, driverState, caller)
     }
 }
 
@@ -211,15 +220,26 @@ extension MachineDriver {
     /// Reports the outcome of the wait to the contender.
     func finishWait(_ outcome: Contender.Outcome) {
         let waiter = withCore(\.contender)?.finishWait(outcome)
-        withCore { core in
+        let reservation = withCore { core in
             core.hasFinishedWait = true
             core.taskToResume = waiter ?? core.taskToResume
+            return core.reservation
         }
+        reservation?.settle(isWaiting: false)
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
-        finishWait(.exited(.init(reason: reason, ahead: ahead, path: path)))
+        let delay = reason == .timedOut ? admissionDelay : nil
+        finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
         withCore(\.contender)?.resumeReleaseWaiters()
+    }
+
+    /// Prepares to pass the lock to a successor in the same session, which then need not wait for the server's response.
+    func prepareHandoff(of own: QueueMachine.OwnNode, _ entry: Entry?) {
+        guard let handoff = entry?.session.localHandoff.takeAnnouncement(of: own.name),
+            withCore(\.contender)?.beginLocalHandoff() == true
+        else { return }
+        withCore { $0.handoffs.append(handoff) }
     }
 
     func pause(_ pause: QueueMachine.Pause, of entry: Entry?, _ event: Machine.Event) {
@@ -266,6 +286,7 @@ extension MachineDriver {
 
     func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
         if failure.code == .notAuthorized { entry?.session.addOrphanedNode(name, at: path) }
+        entry?.session.countOrphan(path.appending(unchecked: name), isNameKnown: ContenderName(name) != nil)
         client.configuration.logger.report(
             .error, "could not delete a contender's znode; it remains until the session ends",
             metadata: [

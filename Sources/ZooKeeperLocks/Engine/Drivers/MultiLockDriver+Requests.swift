@@ -56,14 +56,17 @@ extension MultiLockDriver {
             }
             entry.post(.removedAll(result.map { _ in }))
         }
+        let handoffs = withCore { core in
+            defer { core.handoffs = [] }
+            return core.handoffs
+        }
+        for handoff in handoffs { handoff() }
     }
 
     /// - Parameter nodes: The znodes whose existence has not been verified yet.
     private func verify(_ nodes: [Node], _ step: Int, _ entry: Entry) {
         // If the client cannot read any of the znodes, another write at least shows that the session is alive.
-        let queueRequest: MultiLockMachine.MultiQueueRequest =
-            nodes.isEmpty ? .flush(step: step) : .verify(nodes, step: step)
-        entry.session.submit(request(queueRequest), deadline: deadline) { [self] result in
+        entry.session.verify(nodes.isEmpty ? [paths[0]] : nodes.map(path), deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
                 return entry.post(.verified(step: step, result.map { _ in }))
             }
@@ -79,15 +82,17 @@ extension MultiLockDriver {
         contents.record = Owner.record(configuration, holding: nested?.holding)
         var request = queueRequest.request(on: paths, lockQueue.policy, contents)
         // Every znode gets a copy of the record. Omit the list of held locks if it makes the transaction too large.
-        if nested != nil, request.validationError != nil {
+        if nested != nil, !entry.session.accepts(request) {
             contents.record = Owner.record(configuration)
             request = queueRequest.request(on: paths, lockQueue.policy, contents)
         }
         joinKeys(entry)
         let writes = entry.session.services.writes
         for path in paths { writes.flush(path, in: entry.session) }
-        if lockQueue.policy.pathIsTemporary { createPathsAhead(entry) }
+        let pins = withCore(\.driverState.pins)
+        if lockQueue.policy.pathIsTemporary, pins == nil { createPathsAhead(entry) }
         entry.session.submit(request, deadline: deadline) { [self] result in
+            if pins != nil, !result.wasRejectedTemporarily { unpinPaths() }
             let result = result.mapError { failure in
                 // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
                 // deletes.
@@ -107,9 +112,13 @@ extension MultiLockDriver {
     /// Creates the paths of all queues concurrently, because a failed transaction reports only the first missing path.
     /// For a striped lock, the parent of the stripes is created first, because its data describes their layout.
     private func createParents(_ step: Int, _ entry: Entry) {
+        let pins = pinsIfPathsVanish(entry)
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
-                ensureExists(path, ParentData.empty, entry) { entry.post(.parentCreated(step: step, queue: queue, $0)) }
+                ensureExists(path, ParentData.empty, entry) { result in
+                    let post: @Sendable () -> Void = { entry.post(.parentCreated(step: step, queue: queue, result)) }
+                    if let pins, case .success = result { pins.pin(path, completion: post) } else { post() }
+                }
             }
         }
         guard let stripes else {
@@ -123,6 +132,17 @@ extension MultiLockDriver {
             for queue in paths.indices { entry.post(.parentCreated(step: step, queue: queue, result)) }
         }
     }
+
+    /// Returns the pins for the next attempt to enter, if the paths have already been created once in vain.
+    private func pinsIfPathsVanish(_ entry: Entry) -> PathPins? {
+        withCore { core in
+            guard core.machine.parentAttempts > 0 else { return nil }
+            core.driverState.pins = core.driverState.pins ?? PathPins(for: lockQueue, in: entry.session)
+            return core.driverState.pins
+        }
+    }
+
+    func unpinPaths() { withCore { $0.driverState.pins.take() }?.removeAll() }
 
     private func ensureExists(
         _ path: NodePath, _ data: [UInt8], _ entry: Entry,
@@ -193,4 +213,11 @@ extension MultiLockDriver {
     }
 
     fileprivate typealias Node = MultiLockMachine.Node
+}
+
+extension RequestResult {
+    /// Whether the request was not executed and will be retried.
+    fileprivate var wasRejectedTemporarily: Bool {
+        if case .failure(let failure) = self { failure.isTransient && !failure.outcomeIsUnknown } else { false }
+    }
 }

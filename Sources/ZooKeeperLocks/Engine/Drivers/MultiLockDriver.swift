@@ -11,10 +11,13 @@ final class MultiLockDriver: MachineDriver {
         /// The listeners for local handoffs from predecessors in the same session, keyed by znode name. Znodes created
         /// by one transaction can have the same name in several queues.
         var listeners: [String: LocalHandoff.ListenerID] = [:]
+        /// Set while the queues' paths are kept from being deleted.
+        var pins: PathPins?
     }
 
     let lockQueue: LockQueue
     let paths: [NodePath]
+    let onlyIfAvailable: Bool
     let stripes: (path: NodePath, layout: StripeLayout)?
     /// Set if the contender's task holds other locks.
     let nested: NestedWait?
@@ -23,17 +26,21 @@ final class MultiLockDriver: MachineDriver {
 
     init(
         _ lockQueue: LockQueue, _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?,
-        onlyIfAvailable: Bool, nested: NestedWait? = nil, onPosition: (@Sendable (QueuePosition) -> Void)?
+        onlyIfAvailable: Bool, nested: NestedWait? = nil, caller: AdmissionDemand.Caller,
+        onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
         self.lockQueue = lockQueue
         self.paths = paths
+        self.onlyIfAvailable = onlyIfAvailable
         self.stripes = stripes
         self.nested = nested
         self.onPosition = onPosition
         let machine = MultiLockMachine(
             count: paths.count, onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, layout: stripes?.layout)
-        core = Locked(DriverCore(machine, DriverState()))
+        core = Locked(DriverCore(machine, DriverState(), caller: caller))
     }
+
+    var queueCount: Int { paths.count }
 
     func path(_ node: MultiLockMachine.Node) -> NodePath { paths[node.queue].appending(unchecked: node.name) }
 
@@ -69,7 +76,11 @@ final class MultiLockDriver: MachineDriver {
             driverState.monitoredNodes = subscriptions.heartbeatNodes.map { startMonitoring($0, of: entry) } ?? []
             for id in previous { entry.session.stopMonitoring(id) }
         }
-        withCore { $0.driverState = driverState }
+        withCore {
+            ($0.driverState.monitoredNodes, $0.driverState.listeners) = (
+                driverState.monitoredNodes, driverState.listeners
+            )
+        }
     }
 
     private func startMonitoring(
@@ -111,14 +122,20 @@ final class MultiLockDriver: MachineDriver {
         case .reportExit(.stripeLayoutMismatch(let expected, let found), _, _):
             reportExit(.stripeLayoutMismatch(expected: expected, found: found), nil, stripes?.path ?? paths[0])
         case .reportExit(let reason, let queue, let ahead): reportExit(reason, ahead, paths[queue ?? 0])
-        case .awaitSession: enterQueue()
+        case .awaitSession:
+            unpinPaths()
+            enterQueue()
         case .reportOrphan(let node, let failure): reportOrphan(node.name, in: paths[node.queue], failure, entry)
-        case .end: end()
+        case .end:
+            unpinPaths()
+            end()
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
         case .inQueue(let queue, .pause(let length, let step)):
             pause(length, of: entry, .inQueue(queue, .paused(step: step)))
-        case .inQueue(_, .yield(let own)): entry?.session.localHandoff.announce(own.name)
-        case .inQueue(let queue, .notifyPosition(let own, let view)): onPosition?(position(own, view, in: paths[queue]))
+        case .inQueue(_, .yield(let own)): prepareHandoff(of: own, entry)
+        case .inQueue(let queue, .notifyPosition(let own, let view)):
+            onPosition?(position(own, view, in: paths[queue]))
+            settleIfWaiting(view)
         case .create, .list, .readLayout, .createParents, .readCzxid, .flush, .verify, .removeAll, .remove, .inQueue:
             if let entry { send(action, entry) }
         }

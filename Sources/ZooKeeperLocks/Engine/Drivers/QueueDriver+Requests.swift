@@ -24,7 +24,7 @@ extension QueueDriver {
             }
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
-        case .verify(_, let step): verify(queueRequest, step, entry)
+        case .verify(let name, _): verify(name, queueRequest, entry)
         case .delete(let name, let recording): delete(name, recording: recording, entry)
         case .replace(let name, _): replace(name, queueRequest, contents, entry)
         case .readParent where lockQueue.policy.isSemaphore:
@@ -93,7 +93,9 @@ extension QueueDriver {
 
     private func delete(_ name: String, recording: Bool, _ entry: Entry) {
         let (session, deadline) = (entry.session, deadline)
+        var handoffs: [@Sendable () -> Void] = []
         let (first, isUncontendedRelease) = withCore { core -> (Int32?, Bool) in
+            swap(&handoffs, &core.handoffs)
             guard let node = core.machine.firstNode, node.string == name else { return (nil, false) }
             let sequence = node.sequence.rawValue &+ (core.driverState.usedExtraSequenceNumber ? 1 : 0)
             return (lockQueue.policy.pathIsTemporary ? nil : sequence, core.machine.isReleasingWithoutContention)
@@ -103,22 +105,24 @@ extension QueueDriver {
             if let first, case .success = result { session.recordDelete(sequence: first, in: path, deadline: deadline) }
             entry.post(.deleted(name: name, result.map { _ in }))
         }
-        // A caller that does not await the release relies on its next request being executed after the delete.
-        if isUncontendedRelease, configuration.awaitsRelease, !takesTurns {
+        // A successor in this session, and a caller that does not await the release, rely on their next request being
+        // executed after the delete.
+        if isUncontendedRelease, handoffs.isEmpty, configuration.awaitsRelease, !takesTurns {
             let write = QueueWrite(path: path, kind: .leave(name: name))
             return session.services.writes.submit(write, in: session, deadline: deadline, handler: handler)
         }
         submit(.delete(name, recording: recording), entry) { handler($0.map { _ in QueueWrite.Outcome() }) }
+        for handoff in handoffs { handoff() }
     }
 
-    private func verify(_ queueRequest: QueueMachine.QueueRequest, _ step: Int, _ entry: Entry) {
-        submit(queueRequest, entry) { [self] result in
+    private func verify(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
+        entry.session.verify([path.appending(unchecked: name)], deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }
             // The contender cannot read its own znode. The denial shows that the znode exists, and any other write
             // shows that the session is alive.
-            submit(.flush(step: step), entry) { entry.post(queueRequest.event($0.map { _ in .done })) }
+            entry.session.verify([path], deadline: deadline) { entry.post(queueRequest.event($0.map { _ in .done })) }
         }
     }
 

@@ -18,6 +18,7 @@ final class QueueDriver: MachineDriver {
     }
 
     let lockQueue: LockQueue
+    let onlyIfAvailable: Bool
     /// Whether the tasks of the process share the contender.
     let takesTurns: Bool
     /// Set if the contender's task holds other locks.
@@ -27,20 +28,22 @@ final class QueueDriver: MachineDriver {
 
     init(
         _ lockQueue: LockQueue, onlyIfAvailable: Bool, takesTurns: Bool = false, nested: NestedWait? = nil,
-        onPosition: (@Sendable (QueuePosition) -> Void)?
+        caller: AdmissionDemand.Caller, onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
         self.lockQueue = lockQueue
+        self.onlyIfAvailable = onlyIfAvailable
         self.takesTurns = takesTurns
         self.nested = nested
         self.onPosition = onPosition
         let machine = QueueMachine(
             onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy,
             injectedBugs: lockQueue.configuration.injectedBugs)
-        core = Locked(DriverCore(machine, DriverState()))
+        core = Locked(DriverCore(machine, DriverState(), caller: caller))
     }
 
     var path: NodePath { lockQueue.path }
     var paths: [NodePath] { [path] }
+    var queueCount: Int { 1 }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<QueueDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
@@ -104,7 +107,9 @@ final class QueueDriver: MachineDriver {
 
     func perform(_ action: QueueMachine.Action, of entry: Entry?) {
         switch action {
-        case .notifyPosition(let own, let view): onPosition?(position(own, view, in: path))
+        case .notifyPosition(let own, let view):
+            onPosition?(position(own, view, in: path))
+            settleIfWaiting(view)
         case .grant(let own):
             guard let session = entry?.session else { return }
             finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
@@ -127,7 +132,7 @@ final class QueueDriver: MachineDriver {
                 ])
         case .end: end()
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
-        case .yield(let own): entry?.session.localHandoff.announce(own.name)
+        case .yield(let own): prepareHandoff(of: own, entry)
         case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
             .readNode,
             .delete:

@@ -21,6 +21,8 @@ struct WaitPlan: Sendable {
     let isForHolder: Bool
     /// Whether a graceful shutdown of the caller's service ends the wait.
     let endsWithService: Bool
+    /// What the calling task holds in the same client.
+    let caller: AdmissionDemand.Caller
     private var obstacle: Obstacle?
     /// Set if the caller holds other locks while it waits.
     private(set) var nested: NestedWait?
@@ -35,6 +37,7 @@ struct WaitPlan: Sendable {
         try lockQueue.validate(timeout: timeout)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
+        caller = AdmissionDemand.Caller(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
             bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown

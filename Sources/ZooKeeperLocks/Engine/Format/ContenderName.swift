@@ -126,6 +126,15 @@ struct ContenderName: Hashable, Sendable {
         }
     }
 
+    /// Returns the length of the longest name that this library gives a contender with this claim.
+    static func maximumLength(for claim: Claim) -> Int {
+        switch claim {
+        case .exclusive: 55
+        case .read, .write: 58
+        case .permits: 59 + maximumCountLength
+        }
+    }
+
     /// The identifier of the attempt to enter the queue.
     var uuid: String {
         string.withBytes { text in

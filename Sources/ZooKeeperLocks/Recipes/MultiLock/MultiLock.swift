@@ -133,7 +133,7 @@ public struct MultiLock: Sendable {
         let onlyIfAvailable = plan.timeout == .zero
         let driver = MultiLockDriver(
             queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, nested: plan.nested,
-            onPosition: onPosition)
+            caller: plan.caller, onPosition: onPosition)
         return Contender(queue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 

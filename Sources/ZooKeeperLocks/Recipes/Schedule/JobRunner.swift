@@ -45,7 +45,7 @@ struct JobRunner: Sendable {
             } catch LockError.lost(_, let reason, _) {
                 log(.warning, "a scheduled job lost its lock (\(reason))")
                 continue
-            } catch LockError.timedOut {
+            } catch let error as LockError where error.isTimeout {
                 log(
                     .warning,
                     "the outcome of a scheduled job could not be recorded in time, so the period may run again")

@@ -4,6 +4,14 @@ import ZooKeeperTestKit
 @testable import ZooKeeperLocks
 
 @Suite struct ContenderNameTests {
+    @Test(arguments: [Claim.exclusive, .read, .write, .permits(ContenderName.maximumPermits)])
+    func maximumLengthIsThatOfTheLongestNamingScheme(claim: Claim) {
+        let lengths = [ContenderNaming.curator, .kazoo].map {
+            ContenderName.prefix(uuid: $0.identifier(RandomUUID.next()), claim: claim, naming: $0).utf8.count + 10
+        }
+        #expect(lengths.max() == ContenderName.maximumLength(for: claim))
+    }
+
     @Test(
         arguments: [
             ("_c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000000", 0),

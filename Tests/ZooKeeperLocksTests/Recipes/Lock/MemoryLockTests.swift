@@ -61,7 +61,7 @@ import ZooKeeperTestKit
                     semaphore.path, client: client, configuration: .init(), policy: .permits(2, of: 2),
                     operation: "semaphore"
                 )
-                let driver = QueueDriver(queue, onlyIfAvailable: false, onPosition: nil)
+                let driver = QueueDriver(queue, onlyIfAvailable: false, caller: .init(), onPosition: nil)
                 let contender = Contender(queue, driver: driver, onlyIfAvailable: false)
                 async let wait: Void = withUnsafeContinuation { contender.wait($0, within: nil) }
                 var previousWatch: WatchID?

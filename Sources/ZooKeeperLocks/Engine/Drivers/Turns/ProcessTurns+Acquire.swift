@@ -56,6 +56,7 @@ extension ProcessTurns {
         let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
         let waiter = TurnWaiter(
             maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
+        if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
         if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
             throw .timedOut(lockQueue.path, ahead: ahead, holder: nil)
         }
@@ -103,8 +104,9 @@ extension ProcessTurns {
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
             return .timedOut(lockQueue.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
         }
-        guard let contender = waitingContender, let position = contender.driver.lastKnownPosition else {
-            return .timedOut(lockQueue.path, ahead: nil, holder: nil)
+        let contender = waitingContender
+        guard let contender, let position = contender.driver.lastKnownPosition else {
+            return lockQueue.timeoutError(on: lockQueue.path, delay: contender?.driver.admissionDelay)
         }
         let holder = await contender.fetchHolder(position, in: lockQueue.path)
         return .timedOut(lockQueue.path, ahead: position.count + localAhead, holder: holder)

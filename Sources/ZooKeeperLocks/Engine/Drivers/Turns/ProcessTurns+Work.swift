@@ -47,7 +47,7 @@ extension ProcessTurns {
                 defer { state.holder = nil }
                 return state.holder.map { .lose($0, reason) }
             case .enter(let node, let onlyIfAvailable):
-                let contender = contender(node, onlyIfAvailable: onlyIfAvailable)
+                let contender = contender(node, onlyIfAvailable: onlyIfAvailable, caller: state.caller)
                 state.contenders[node] = contender
                 return .enter(contender)
             case .withdraw(let node, let waiter):
@@ -81,9 +81,10 @@ extension ProcessTurns {
         return local
     }
 
-    private func contender(_ node: Int, onlyIfAvailable: Bool) -> Contender {
+    private func contender(_ node: Int, onlyIfAvailable: Bool, caller: AdmissionDemand.Caller) -> Contender {
         // Capture `self` strongly, because it must receive reports for as long as the contender is in the queue.
-        let driver = QueueDriver(lockQueue, onlyIfAvailable: onlyIfAvailable, takesTurns: true) { [self] in
+        let driver = QueueDriver(lockQueue, onlyIfAvailable: onlyIfAvailable, takesTurns: true, caller: caller) {
+            [self] in
             handlePosition(node, $0)
         }
         // During a graceful shutdown, the contender keeps waiting for as long as any local task does.

@@ -29,6 +29,8 @@ final class ProcessTurns: Sendable {
         var lastContendedNode: Int?
         /// Keeps these turns registered so that newly created locks find them; `nil` when no znode exists or is needed.
         var share: Share?
+        /// The deepest nesting of any task that has requested a turn. A nested task may depend on any later contender.
+        var caller = AdmissionDemand.Caller()
     }
 
     /// Determines how the znode is created.
@@ -61,6 +63,12 @@ final class ProcessTurns: Sendable {
             guard turn.contender.currentLoss(nil) != nil else { return turn }
             turn.requestRelease()
         }
+    }
+
+    /// Gives the shared contender at least the priority of a call that is nested this deeply.
+    func deepen(to depth: Int) {
+        state.withLock { $0.caller.depth = max($0.caller.depth, depth) }
+        waitingContender?.driver.deepen(to: depth)
     }
 
     /// Adds a task to the local queue, or grants it a turn immediately.

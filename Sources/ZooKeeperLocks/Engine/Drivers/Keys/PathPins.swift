@@ -1,0 +1,56 @@
+import Locking
+import ZooKeeper
+
+/// Keeps the paths of a multi-lock from being deleted until the contender has entered their queues.
+///
+/// The entry transaction fails if any one path is missing, and the clients of a keyed lock delete every path that they
+/// leave empty. With many keys, some path is missing at almost any moment. A *pin* is an ephemeral child that is not a
+/// contender, so it blocks no client but makes the deletion fail. Pins are set one path at a time, so the loss of one
+/// path does not undo the progress on the others.
+final class PathPins: Sendable {
+    private static let maximumAttempts = 20
+
+    private let name = "_p_" + RandomUUID.next()
+    private let lockQueue: LockQueue
+    private let session: Session
+    /// The pins that may exist, or `nil` once they are being removed.
+    private let pins = Locked<Set<NodePath>?>([])
+
+    init(for lockQueue: LockQueue, in session: Session) {
+        (self.lockQueue, self.session) = (lockQueue, session)
+    }
+
+    private var deadline: ContinuousClock.Instant { .now + lockQueue.client.configuration.requestTimeout }
+
+    /// Pins a path that existed a moment ago, and then calls `completion`. A failure is not reported, because the entry
+    /// transaction either succeeds without the pin or reports the cause itself.
+    func pin(_ path: NodePath, attempt: Int = 1, completion: @escaping @Sendable () -> Void) {
+        guard pins.withLock({ $0 != nil }) else { return completion() }
+        let (node, acl) = (path.appending(unchecked: name), lockQueue.configuration.acl)
+        if attempt > 1 {
+            session.submit(.create(path, data: ParentData.empty, mode: .container, acl: acl), deadline: deadline) { _ in
+            }
+        }
+        session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
+            [self] result in
+            if case .failure(let failure) = result, !failure.outcomeIsUnknown {
+                guard failure.code == .noNode, attempt < Self.maximumAttempts else { return completion() }
+                return pin(path, attempt: attempt + 1, completion: completion)
+            }
+            if pins.withLock({ $0?.insert(node) == nil }) { remove(node) }
+            completion()
+        }
+    }
+
+    /// Deletes the pins, and any that are still being created.
+    func removeAll() {
+        for node in pins.withLock({ $0.take() }) ?? [] { remove(node) }
+    }
+
+    private func remove(_ node: NodePath) {
+        session.submitCounted(.delete(node, version: nil), deadline: deadline) { [self] result in
+            guard case .failure(let failure) = result, failure.code.isTransient else { return }
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { [self] in remove(node) }
+        }
+    }
+}

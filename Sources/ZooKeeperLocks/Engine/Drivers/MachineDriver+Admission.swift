@@ -1,0 +1,76 @@
+import ZooKeeper
+
+/// A contender's place in its session's admission queue and, once it is admitted, the room for its znodes.
+struct Reservation: Sendable {
+    let session: Session
+    let ticket: AdmissionTicket
+    let bytes: Int
+
+    func settle(isWaiting: Bool) { session.settle(ticket, isWaiting: isWaiting) }
+}
+
+/// Keeps the contender in the client until its session has room for its requests and its znodes.
+extension MachineDriver {
+    func requestAdmission(in session: Session) {
+        let nameLength = ContenderName.maximumLength(for: lockQueue.policy.claim)
+        var bytes = 0
+        for queue in 0..<queueCount { bytes += session.ephemeralSize(of: path(ofQueue: queue)) + 1 + nameLength }
+        let recordSize = (configuration.payload?.count ?? 0) + (configuration.label?.utf8.count ?? 0)
+        let weight = queueCount + (bytes + queueCount * recordSize) / 512
+        // Hold the driver's lock, so that the ticket is stored before another thread can admit or end the contender.
+        let admission = withCore { core -> Session.Admission? in
+            guard !core.machine.isEnded else { return nil }
+            let demand = AdmissionDemand(
+                path: lockQueue.path, bytes: bytes, weight: weight, waits: !onlyIfAvailable, caller: core.caller)
+            let admission = session.requestAdmission(demand, for: self)
+            core.reservation = Reservation(session: session, ticket: admission.ticket, bytes: bytes)
+            return admission
+        }
+        if let event = admission?.event { admissionChanged(event, in: session) }
+        if admission?.isQueued == true { session.admitQueuedCalls() }
+    }
+
+    func admissionChanged(_ event: Session.AdmissionEvent, in session: Session) {
+        switch event {
+        case .admitted: enterQueue(in: session)
+        case .rejected(let failure): post(.giveUp(.failed(failure, operation: "acquire")))
+        case .shuttingDown(let stage): withCore(\.contender)?.handleClientShutdown(stage)
+        case .sessionEnded: enterQueue()
+        }
+    }
+
+    /// Lets the next contender enter if this one has to wait in a queue.
+    func settleIfWaiting(_ view: QueueView) {
+        if view.grantCondition != .now { withCore(\.reservation)?.settle(isWaiting: true) }
+    }
+
+    func deepen(to depth: Int) {
+        let reservation = withCore { core in
+            core.caller.depth = max(core.caller.depth, depth)
+            return core.reservation
+        }
+        if let reservation { reservation.session.deepen(reservation.ticket, to: depth) }
+    }
+
+    var reservedBytes: Int { withCore { $0.reservation?.bytes ?? 0 } }
+
+    var admissionDelay: Session.AdmissionDelay? { withCore(\.reservation).flatMap { $0.session.delay(of: $0.ticket) } }
+}
+
+extension AdmissionDemand.Caller {
+    /// Describes a call for `paths` from a task that runs in `bodies`.
+    init(for paths: @autoclosure () -> [NodePath], on client: ZooKeeperClient, in bodies: [RunningBody.Enclosing]) {
+        self.init()
+        var counted: [ObjectIdentifier] = []
+        for enclosing in bodies where enclosing.body.belongs(to: client) {
+            depth += 1
+            guard let lease = enclosing.body.lease, !lease.isLockReleased else { continue }
+            let driver = lease.contender.driver
+            if enclosing.awaitsCurrentTask, !Set(paths()).isDisjoint(with: driver.paths) { holdsRequestedLock = true }
+            // The scopes of a reentrant lock share one contender.
+            guard enclosing.awaitsCurrentTask, !counted.contains(ObjectIdentifier(driver)) else { continue }
+            counted.append(ObjectIdentifier(driver))
+            heldBytes += driver.reservedBytes
+        }
+    }
+}

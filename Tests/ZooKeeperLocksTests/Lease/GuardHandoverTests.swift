@@ -1,0 +1,80 @@
+import TestSupport
+import Testing
+import ZooKeeper
+
+@testable import ZooKeeperLocks
+
+/// Tests that a guarded transaction cannot commit once the next holder in the same session has the lock.
+@Suite(.lightweight) struct GuardHandoverTests {
+    private let stock = NodePath(unchecked: "/stock")
+
+    private var write: Transaction {
+        var transaction = Transaction()
+        transaction.set(stock, data: [1])
+        return transaction
+    }
+
+    /// Returns a holder and a waiter that takes the lock as soon as the holder releases it.
+    private func holderAndWaiter(
+        _ client: ZooKeeperClient, isMultiLock: Bool
+    ) async throws -> (Lease, Task<Lease, any Error>) {
+        try await client.create(stock)
+        let first = try await isMultiLock ? client.multiLock(["/a", "/b"]).acquire() : client.lock("/a").acquire()
+        let isQueued = Promise<Void>()
+        let second = Task<Lease, any Error> { try await client.lock("/a").acquire { _ in isQueued.resolve(()) } }
+        await isQueued.value()
+        // Responses arrive in order, so the waiter's watches are set after two more round trips.
+        for _ in 0..<2 { _ = try await client.exists(stock) }
+        return (first, second)
+    }
+
+    @Test(arguments: [false, true])
+    func transactionGuardedAfterHandoverFailsWhileTheDeleteIsDelayed(isMultiLock: Bool) async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (first, waiter) = try await holderAndWaiter(client, isMultiLock: isMultiLock)
+            let (node, nodes) = (first.node, first.contender.nodes)
+            interceptor.setRule { nodes.contains(where: $0.deletes) ? .reject(.throttled) : .forward }
+            await first.release()
+            let second = try await waiter.value
+            #expect(try await client.exists(node) != nil)
+            await expect(.noNode) { try await client.commit(first.guard(write)) }
+            interceptor.resume()
+            await second.release()
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func lockOfAGuardedTransactionIsHandedOverOnlyAfterTheDelete(isMultiLock: Bool) async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (first, waiter) = try await holderAndWaiter(client, isMultiLock: isMultiLock)
+            let (nodes, guarded, rejections) = (first.contender.nodes, first.guard(write), Counter())
+            interceptor.setRule {
+                nodes.contains(where: $0.deletes) && rejections.add() <= 4 ? .reject(.throttled) : .forward
+            }
+            async let release: Void = first.release()
+            let second = try await waiter.value
+            await expect(.noNode) { try await client.commit(guarded) }
+            await release
+            await second.release()
+        }
+    }
+
+    @Test func deletePrecedesTheNextHoldersRequestsOnABusyClient() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let (first, waiter) = try await holderAndWaiter(client, isMultiLock: false)
+            let orders = try client.keyedLock("/orders")
+            try await orders.withLock("first") { _ in }
+            interceptor.setRule { _ in .pause }
+            try await withThrowingDiscardingTaskGroup { group in
+                // With four writes in flight, further writes wait for a group.
+                for key in 0..<8 { group.addTask { try await orders.withLock("\(key)") { _ in } } }
+                try await waitUntil { interceptor.held.count { $0.entryCount > 0 } >= 4 }
+                group.addTask { await first.release() }
+                let second = try await waiter.value
+                #expect(interceptor.held.contains { $0.deletes(first.node) })
+                interceptor.resume()
+                await second.release()
+            }
+        }
+    }
+}

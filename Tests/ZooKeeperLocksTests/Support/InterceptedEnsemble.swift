@@ -1,0 +1,125 @@
+import Locking
+import TestSupport
+
+@testable import ZooKeeper
+@testable import ZooKeeperTestKit
+
+/// An in-memory ensemble in which a test can observe, delay and reject the requests of a client.
+struct InterceptedEnsemble {
+    /// Decides what happens to the requests of one client.
+    final class Interceptor: Sendable {
+        enum Verdict {
+            case forward
+            case reject(ZooKeeperError.Code)
+            /// Holds this request and all later ones until ``resume()``.
+            case pause
+        }
+
+        private struct State {
+            var rule: @Sendable (Request) -> Verdict = { _ in .forward }
+            var held: [(request: Request, forward: @Sendable () -> Void)]?
+        }
+
+        private let state = Locked(State())
+
+        /// The requests that have not been forwarded because of a pause.
+        var held: [Request] { state.withLock { $0.held?.map(\.request) ?? [] } }
+
+        func setRule(_ rule: @escaping @Sendable (Request) -> Verdict) { state.withLock { $0.rule = rule } }
+
+        /// Forwards the held requests in order, and replaces the rule.
+        func resume(_ rule: @escaping @Sendable (Request) -> Verdict = { _ in .forward }) {
+            state.withLock { state in
+                state.rule = rule
+                for entry in state.held.take() ?? [] { entry.forward() }
+            }
+        }
+
+        fileprivate func submit(_ request: Request, _ forward: @escaping @Sendable () -> Void) -> TransportError? {
+            let verdict = state.withLock { $0.rule }(request)
+            if case .reject(let code) = verdict { return TransportError(code: code, mayBeExecuted: false) }
+            state.withLock { state in
+                if case .pause = verdict, state.held == nil { state.held = [] }
+                if state.held == nil { forward() } else { state.held?.append((request, forward)) }
+            }
+            return nil
+        }
+    }
+
+    private final class InterceptingTransport: Transport {
+        let inner: MemoryTransport
+        let interceptor: Interceptor
+
+        init(_ inner: MemoryTransport, _ interceptor: Interceptor) {
+            (self.inner, self.interceptor) = (inner, interceptor)
+        }
+
+        var hasNoConnection: Bool { inner.hasNoConnection }
+
+        func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
+            try inner.open(timeout: timeout, for: session)
+        }
+
+        func submit(_ request: Request, _ id: RequestID) -> TransportError? {
+            interceptor.submit(request) { [inner] in _ = inner.submit(request, id) }
+        }
+
+        func close() { inner.close() }
+    }
+
+    /// Settings under which no lease and no request expires, however slow the machine is.
+    static var patient: ZooKeeperClient.Configuration {
+        var configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(600))
+        configuration.requestTimeout = .seconds(600)
+        return configuration
+    }
+
+    private let runtime: MemoryRuntime
+
+    init() {
+        var model = EnsembleModel.Configuration()
+        model.tick = 30_000
+        runtime = MemoryRuntime(model)
+    }
+
+    func with(
+        _ configuration: ZooKeeperClient.Configuration = patient,
+        _ body: (ZooKeeperClient, Interceptor) async throws -> Void
+    ) async throws {
+        let interceptor = Interceptor()
+        let client = try await ZooKeeperClient.connect(configuration) { [runtime] in
+            InterceptingTransport(MemoryTransport(runtime, root: .root), interceptor)
+        }
+        do {
+            try await body(client, interceptor)
+        } catch {
+            await client.close()
+            throw error
+        }
+        await client.close()
+    }
+}
+
+extension Request {
+    /// The writes and checks that the request consists of.
+    var operations: [Transaction.Operation] {
+        switch self {
+        case .create(let path, let data, let mode, let acl): [.create(path, data: data, mode: mode, acl: acl)]
+        case .delete(let path, let version): [.delete(path, version: version)]
+        case .commit(let operations): operations
+        default: []
+        }
+    }
+
+    /// The number of contenders' znodes that the request creates.
+    var entryCount: Int {
+        operations.count { if case .create(_, _, .ephemeralSequential, _) = $0 { true } else { false } }
+    }
+
+    func deletes(_ path: NodePath) -> Bool { operations.contains(.delete(path, version: nil)) }
+}
+
+/// Waits until `condition` holds, for state that has no event to await.
+func waitUntil(_ condition: () async throws -> Bool) async throws {
+    while try await !condition() { try await Task.sleep(for: .milliseconds(2)) }
+}
