@@ -84,6 +84,9 @@ public struct BatchClaim: Sendable {
 
     /// Claims up to `count` of `items` in the order given, skipping items that another owner holds.
     ///
+    /// The call first waits until the session has room for the ephemeral znodes of `count` items. If the session could
+    /// never hold that many, the call fails with `tooManyEphemeralNodes` once the claimed items have filled it.
+    ///
     /// The call survives connection loss. If the session expires, the items claimed so far are lost, and the call
     /// restarts in the next session with the remaining timeout.
     ///
@@ -129,7 +132,15 @@ public struct BatchClaim: Sendable {
         _ items: [String], upTo count: Int, in session: Session, by deadline: ContinuousClock.Instant,
         _ origin: (file: String, line: Int)
     ) async -> Result<ClaimedBatch, RequestFailure> {
-        switch await ClaimRun(self, items, wanted: count, in: session, by: deadline).run() {
+        let admission = ClaimAdmission(self, items, wanted: count, in: session)
+        defer { admission.end() }
+        let hasReservation: Bool
+        switch await admission.wait(until: deadline) {
+        case .success(let isReserved): hasReservation = isReserved
+        case .failure(let failure): return .failure(failure)
+        }
+        let run = ClaimRun(self, items, wanted: count, in: session, by: deadline, hasReservation: hasReservation)
+        switch await run.run() {
         case .failure(let failure): return .failure(failure)
         case .success(let obtained):
             let claimed = obtained.map {
@@ -159,17 +170,22 @@ public struct BatchClaim: Sendable {
     }
 
     private func error(_ failure: RequestFailure) -> LockError {
-        failure.code == .cancelled
-            ? .cancelled(path)
-            : .session(failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path))
+        if failure.code == .cancelled { return .cancelled(path) }
+        let cause = failure.code == .requestTimedOut ? client.timeoutError(operation: "batch claim", path: path) : nil
+        return .session(
+            cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path))
     }
 
     private func session(by deadline: ContinuousClock.Instant) async throws(LockError) -> Session {
         let session = Promise<Result<Session, ZooKeeperError>>()
-        client.whenSession { session.resolve($0) }
+        let wait = client.whenSession { session.resolve($0) }
+        defer { if let wait { client.stopWaitingForSession(wait) } }
         let timer = TimerThread.shared.schedule(at: deadline) {
             let detail = client.explaining("timed out waiting for a session")
-            session.resolve(.failure(ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)))
+            let error =
+                client.timeoutError(operation: "batch claim", path: path)
+                ?? ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)
+            session.resolve(.failure(error))
         }
         defer { TimerThread.shared.cancel(timer) }
         switch await session.valueUnlessCancelled() {

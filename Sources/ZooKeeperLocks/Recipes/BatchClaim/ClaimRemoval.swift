@@ -16,11 +16,16 @@ struct ClaimRemoval: Sendable {
     /// Whether to repeat the removal later if the marker is missing. A claim whose response was lost may still reach
     /// the server.
     var retriesIfMarkerIsMissing = false
+    /// How often the record could not be deleted because it had another child.
+    var blockedAttempts = 0
 
     /// How long a caller waits for removals before they continue in the background.
     static let waitTimeout = Duration.seconds(1)
     /// The maximum number of concurrent removals.
     private static let maximumInFlight = 256
+
+    /// With pauses that double from 20 ms, these attempts take about five seconds.
+    private static let maximumBlockedAttempts = 8
 
     /// Releases several items.
     ///
@@ -42,9 +47,9 @@ struct ClaimRemoval: Sendable {
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
-        session.submit(.commit(operations), deadline: deadline) { result in
-            guard case .failure(let failure) = result else { return done() }
-            handleFailure(failure, operations, done)
+        session.submitCounted(.commit(operations), deadline: deadline) { result in
+            if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
+            operations.count == 1 ? removeOrphanedClaim(done) : done()
         }
     }
 
@@ -61,7 +66,15 @@ struct ClaimRemoval: Sendable {
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
         // claim.
         case (.noNode, 2): submit(Array(operations[..<2]), done)
-        case (.noNode, _), (.badVersion, _), (.notEmpty, _): submit(Array(operations[..<1]), done)
+        // The record was deleted or changed, so the claim may belong to another owner. Delete the marker, then check.
+        case (.noNode, _), (.badVersion, _): submit(Array(operations[..<1]), done)
+        // The leader counts the marker of an ended session as a child until it has applied the end of that session. If
+        // the child remains, free the item and leave its record.
+        case (.notEmpty, _):
+            var next = self
+            next.blockedAttempts += 1
+            next.cleanly = blockedAttempts < Self.maximumBlockedAttempts
+            TimerThread.shared.schedule(at: .now + .milliseconds(20 << blockedAttempts)) { [next] in next.start(done) }
         case (.connectionLost, _), (.requestTimedOut, _): submit(operations, done)
         case (let code, _) where code.isBusy:
             TimerThread.shared.schedule(at: .now + .milliseconds(100)) { submit(operations, done) }
@@ -77,8 +90,8 @@ struct ClaimRemoval: Sendable {
 }
 
 extension ClaimRemoval {
-    /// Deletes the claim if its record and marker were deleted manually. The claim would otherwise block the item until
-    /// the session ends.
+    /// Deletes the claim if its record or marker was deleted or changed manually. The claim would otherwise block the
+    /// item until the session ends.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
         @Sendable func ended(_ result: RequestResult) {
@@ -93,7 +106,7 @@ extension ClaimRemoval {
             // Delete only our own claim. Usually an earlier attempt deleted all three znodes, but its response was
             // lost.
             guard stat.czxid == token?.rawValue else { return done() }
-            session.submit(.delete(paths.claim, version: nil), deadline: deadline) { ended($0) }
+            session.submitCounted(.delete(paths.claim, version: nil), deadline: deadline) { ended($0) }
         }
     }
 }

@@ -27,6 +27,8 @@ final class ClaimRun: Sendable {
     private let session: Session
     private let items: [String]
     private let deadline: ContinuousClock.Instant
+    /// Whether the caller has reserved room for the znodes of all wanted items.
+    private let hasReservation: Bool
     private let record: [UInt8]
     /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
     private let marker = RandomUUID.next()
@@ -34,12 +36,14 @@ final class ClaimRun: Sendable {
     private let outcome = Promise<Outcome>()
 
     init(
-        _ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session, by deadline: ContinuousClock.Instant
+        _ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session, by deadline: ContinuousClock.Instant,
+        hasReservation: Bool
     ) {
         self.recipe = recipe
         self.session = session
         self.items = items
         self.deadline = deadline
+        self.hasReservation = hasReservation
         record = Owner.current(label: recipe.options.label, payload: recipe.options.payload).data
         core = Locked(Core(round: ClaimRound(items, wanted: wanted)))
     }
@@ -107,7 +111,9 @@ final class ClaimRun: Sendable {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submit(request, deadline: deadline) { [self] in handle(Self.response($0), index) }
+        session.submitCounted(request, hasReservation: hasReservation, deadline: deadline) { [self] in
+            handle(Self.response($0), index)
+        }
     }
 
     private func createParents(_ index: Int) {
@@ -180,8 +186,12 @@ final class ClaimRun: Sendable {
         case .send(let operation): send(operation, index)
         case .sendLater(let operation):
             TimerThread.shared.schedule(at: .now + .milliseconds(50)) { [self] in
-                let isFinished = core.withLock(\.isFinished)
-                isFinished ? handle(.failed(RequestFailure(.cancelled)), index) : send(operation, index)
+                if core.withLock(\.isFinished) { return handle(.failed(RequestFailure(.cancelled)), index) }
+                // A server that rejects each request promptly would never let one time out.
+                guard ContinuousClock.now < deadline else {
+                    return handle(.failed(RequestFailure(.requestTimedOut)), index)
+                }
+                send(operation, index)
             }
         case .advance: advance()
         case .end(let failure, let removal):
@@ -195,18 +205,21 @@ final class ClaimRun: Sendable {
     /// Returns the removal for an item that is no longer needed, or `nil` if the last response shows that it was not
     /// claimed.
     private func removal(of index: Int, _ claim: ItemClaim, _ step: ItemClaim.Step) -> ClaimRemoval? {
-        if case .obtained(_, let attempt, _) = step { return removal(of: paths(index), attempt: attempt) }
+        if case .obtained(let zxid, let attempt, _) = step {
+            return removal(of: paths(index), attempt: attempt, zxid: zxid)
+        }
         guard claim.outcomeIsUnknown else { return nil }
-        var removal = removal(of: paths(index), attempt: claim.attempt)
+        var removal = removal(of: paths(index), attempt: claim.attempt, zxid: nil)
         removal.retriesIfMarkerIsMissing = true
         return removal
     }
 
     /// Returns the removal for a claim on which no work was started. The record is kept if an earlier owner left the
     /// item unfinished.
-    private func removal(of paths: ClaimPaths, attempt: Int) -> ClaimRemoval {
+    private func removal(of paths: ClaimPaths, attempt: Int, zxid: Int64?) -> ClaimRemoval {
         ClaimRemoval(
-            client: recipe.client, session: session, paths: paths, version: Int32(attempt), cleanly: attempt == 1)
+            client: recipe.client, session: session, paths: paths, version: Int32(attempt), cleanly: attempt == 1,
+            token: zxid.map { FencingToken(rawValue: $0) })
     }
 
     /// Fails the run and releases all claimed items. Claims that are still in flight are released when their responses
@@ -216,7 +229,7 @@ final class ClaimRun: Sendable {
             guard !core.isFinished else { return nil }
             (core.isFinished, core.failure) = (true, failure)
             defer { core.obtained = [] }
-            return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt) }
+            return core.obtained.map { removal(of: $0.paths, attempt: $0.attempt, zxid: $0.zxid) }
         }
         guard let removals else { return }
         let fail: @Sendable () -> Void = { [outcome] in outcome.resolve(.failure(failure)) }

@@ -1,0 +1,69 @@
+import ZooKeeper
+
+/// Keeps a claim in the client until its session has room for the requests and znodes of all wanted items.
+///
+/// The reservation lasts only for the call. Each item is counted separately from its claim until its release.
+final class ClaimAdmission: AdmissionWaiter {
+    /// Whether room was reserved. It is not if the wanted items could never fit, because fewer may turn out to be free.
+    typealias Outcome = Result<Bool, RequestFailure>
+
+    /// A claim limits its own requests in flight. With a larger weight, one long claim would stop all other entries.
+    private static let maximumWeight = 32
+    private static let markerLength = 36
+
+    private let session: Session
+    private let isForHolder: Bool
+    private let outcome = Promise<Outcome>()
+    private let ticket = Promise<AdmissionTicket>()
+
+    init(_ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session) {
+        self.session = session
+        let bodies = RunningBody.enclosing
+        isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
+        let count = min(wanted, items.count)
+        let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.utf8.count, max($0.1, $1.utf8.count)) }
+        let parents =
+            session.ephemeralSize(of: ClaimPaths.claims(recipe.path))
+            + session.ephemeralSize(of: ClaimPaths.records(recipe.path))
+        // The item's name appears in both paths, which also contain three more slashes.
+        let bytes = count * (parents + 3 + Self.markerLength) + 2 * min(total, count * longest)
+        guard count > 0 else {
+            outcome.resolve(.success(false))
+            return
+        }
+        let demand = AdmissionDemand(
+            path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), waits: true,
+            caller: .init(for: [], on: recipe.client, in: bodies))
+        let admission = session.requestAdmission(demand, for: self)
+        ticket.resolve(admission.ticket)
+        if let event = admission.event { admissionChanged(event, in: session) }
+        if admission.isQueued { session.admitQueuedCalls() }
+    }
+
+    func admissionChanged(_ event: Session.AdmissionEvent, in session: Session) {
+        switch event {
+        case .admitted: outcome.resolve(.success(true))
+        // In a session that has ended, the first request reports the reason.
+        case .rejected, .sessionEnded: outcome.resolve(.success(false))
+        case .shuttingDown(let stage): if stage == .closing || !isForHolder { outcome.resolve(.failure(.shuttingDown)) }
+        }
+    }
+
+    func wait(until deadline: ContinuousClock.Instant) async -> Outcome {
+        if let outcome = outcome.current { return outcome }
+        let timer = TimerThread.shared.schedule(at: deadline) { [self] in
+            if case .noRoom(let failure)? = ticket.current.flatMap(session.delay(of:)) {
+                outcome.resolve(.failure(failure))
+            } else {
+                outcome.resolve(.failure(RequestFailure(.requestTimedOut)))
+            }
+        }
+        defer { TimerThread.shared.cancel(timer) }
+        return await outcome.valueUnlessCancelled() ?? .failure(RequestFailure(.cancelled))
+    }
+
+    /// Must be called when the claim has ended.
+    func end() {
+        if let ticket = ticket.current { session.returnTicket(ticket) }
+    }
+}
