@@ -7,7 +7,7 @@ extension Session {
     /// it runs on the calling thread.
     ///
     /// Only a contender, which has reserved room, may create ephemeral znodes with this method. All other callers use
-    /// ``submitCounted(_:hasReservation:deadline:handler:)``.
+    /// ``submitCounted(_:ticket:deadline:handler:)``.
     package func submit(
         _ request: Request,
         deadline: ContinuousClock.Instant,

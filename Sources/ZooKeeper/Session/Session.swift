@@ -64,7 +64,7 @@ package final class Session: Sendable {
         /// See ``Session/orphanedNodes``.
         var orphanedNodes: [NodePath: Set<String>] = [:]
         var ephemerals: EphemeralLedger
-        var audit = AuditState.idle(until: nil)
+        var audit = AuditState()
         var admission: AdmissionQueue<any AdmissionWaiter>
         var admissionDriver = AdmissionDriverState()
         var verifications = Verifications()

@@ -4,15 +4,16 @@ import Locking
 package final class Promise<Value: Sendable>: Sendable {
     private typealias Waiter = UnsafeContinuation<Value?, Never>
 
-    private enum State {
+    private struct State {
+        var value: Value?
         /// The waiters, keyed by ticket. A value is `nil` while a waiter has a ticket but no continuation yet. A
         /// missing ticket has been withdrawn, which ensures that a cancellation arriving before the continuation is not
         /// lost.
-        case pending([UInt64: Waiter?], next: UInt64)
-        case resolved(Value)
+        var waiters: [UInt64: Waiter?] = [:]
+        var lastTicket: UInt64 = 0
     }
 
-    private let state = Locked<State>(.pending([:], next: 0))
+    private let state = Locked(State())
 
     package init() {}
 
@@ -20,18 +21,17 @@ package final class Promise<Value: Sendable>: Sendable {
     @discardableResult
     package func resolve(_ value: Value) -> Bool {
         let waiters = state.withLock { state -> [UInt64: Waiter?]? in
-            guard case .pending(let waiters, _) = state else { return nil }
-            state = .resolved(value)
-            return waiters
+            guard state.value == nil else { return nil }
+            state.value = .some(value)
+            defer { state.waiters = [:] }
+            return state.waiters
         }
         guard let waiters else { return false }
         for waiter in waiters.values { waiter?.resume(returning: value) }
         return true
     }
 
-    package var current: Value? {
-        state.withLock { if case .resolved(let value) = $0 { value } else { nil } }
-    }
+    package var current: Value? { state.withLock { $0.value } }
 
     /// Waits for the value, even if the calling task is cancelled.
     package func value() async -> Value {
@@ -57,35 +57,24 @@ package final class Promise<Value: Sendable>: Sendable {
     /// Returns a ticket for a new waiter, or `nil` if the promise is already resolved.
     private func reserve() -> UInt64? {
         state.withLock { state in
-            guard case .pending(var waiters, let next) = state else { return nil }
-            waiters[next] = .some(nil)
-            state = .pending(waiters, next: next + 1)
-            return next
+            guard state.value == nil else { return nil }
+            state.lastTicket += 1
+            state.waiters[state.lastTicket] = .some(nil)
+            return state.lastTicket
         }
     }
 
     private func add(_ waiter: Waiter, _ ticket: UInt64) {
         let result = state.withLock { state -> Value?? in
-            switch state {
-            case .resolved(let value):
-                return .some(value)
-            case .pending(var waiters, let next):
-                guard waiters[ticket] != nil else { return .some(nil) }
-                waiters[ticket] = .some(waiter)
-                state = .pending(waiters, next: next)
-                return nil
-            }
+            guard state.waiters[ticket] != nil else { return .some(state.value) }
+            state.waiters[ticket] = .some(waiter)
+            return nil
         }
         if let result { waiter.resume(returning: result) }
     }
 
     private func withdraw(_ ticket: UInt64) {
-        let waiter = state.withLock { state -> Waiter? in
-            guard case .pending(var waiters, let next) = state else { return nil }
-            let waiter = waiters.removeValue(forKey: ticket) ?? nil
-            state = .pending(waiters, next: next)
-            return waiter
-        }
+        let waiter = state.withLock { $0.waiters.removeValue(forKey: ticket) ?? nil }
         waiter?.resume(returning: nil)
     }
 }

@@ -9,6 +9,8 @@ package struct AdmissionDemand: Sendable {
     /// Whether the call waits for room instead of failing.
     var waits: Bool
     var caller: Caller
+    /// Whether the call's znodes move to the ``EphemeralLedger`` and outlast its ticket, as those of a batch do.
+    package var outlastsTicket = false
 
     /// The locks that the calling task holds in the same client.
     package struct Caller: Sendable {

@@ -30,8 +30,10 @@ extension AdmissionQueue {
 
     private static func index(_ level: Int, _ lane: Lane) -> Int { level * Lane.allCases.count + lane.rawValue }
 
+    private var levelsInUse: Range<Int> { 0..<lines.count / Lane.allCases.count }
+
     mutating func enqueue(_ key: UInt64, _ ticket: Ticket) {
-        if lines.isEmpty { lines = Array(repeating: Line(), count: Self.levelCount * Lane.allCases.count) }
+        while !levelsInUse.contains(ticket.level) { lines += Lane.allCases.map { _ in Line() } }
         let isLarge = ticket.level > 0 && ticket.demand.bytes > reserve(atLevel: ticket.level - 1) / 2
         let lane: Lane =
             ticket.stage == .deferred ? .resumed : !ticket.demand.waits ? .tries : isLarge ? .large : .ordinary
@@ -44,7 +46,7 @@ extension AdmissionQueue {
     mutating func next(otherBytes: Int) -> (waiter: Waiter, verdict: Verdict)? {
         isShortOfRoom = false
         guard queuedCount > 0, window.hasRoom else { return nil }
-        for level in (0..<Self.levelCount).reversed() {
+        for level in levelsInUse.reversed() {
             // A call that lacks room blocks the later calls of its level and all calls of the outer levels.
             var isBlocked = isShortOfRoom
             var passedLanes = 0
@@ -53,7 +55,7 @@ extension AdmissionQueue {
                     guard fits(ticket, otherBytes: otherBytes) else { return remove(key).map { ($0, .noRoom) } }
                     return admit(key).map { ($0, .admitted) }
                 }
-                if deferIfCrowded(key, ticket) {
+                if deferIfCrowded(key, ticket, otherBytes: otherBytes) {
                     lines[Self.index(level, lane)].removeFirst()
                     continue
                 }
@@ -81,15 +83,14 @@ extension AdmissionQueue {
     /// Returns whether a call that arrived no later than `arrival` is still in a line. Deferred calls do not count,
     /// because they are waiting for the lock itself.
     mutating func hasQueuedCall(upTo arrival: UInt64) -> Bool {
-        queuedCount > 0
-            && (0..<Self.levelCount).contains { earliestCall(at: $0, excluding: 0)?.2.number ?? .max <= arrival }
+        levelsInUse.contains { earliestCall(at: $0, excluding: 0)?.2.number ?? .max <= arrival }
     }
 
     // MARK: Deferring calls
 
     /// Defers the call at the head of a line if its lock has too many waiters, or earlier calls that are deferred.
-    private mutating func deferIfCrowded(_ key: UInt64, _ ticket: Ticket) -> Bool {
-        let isCrowded = isCrowded
+    private mutating func deferIfCrowded(_ key: UInt64, _ ticket: Ticket, otherBytes: Int) -> Bool {
+        let isCrowded = isCrowded(for: ticket, otherBytes: otherBytes)
         guard isCrowded || deferredCount > 0, !ticket.demand.caller.holdsRequestedLock,
             let index = crowds.index(forKey: ticket.demand.path)
         else { return false }

@@ -9,6 +9,7 @@
 ///   the limit free, and each level of nesting leaves half as much as the level outside it.
 /// - Once contenders that wait for other contenders take about half of the room, the session is *crowded*. A call for a
 ///   lock that already has such waiters is then *deferred* until half of them have left, and lets other calls pass.
+///   The same applies to a nested call that needs the reserve, which the holder of that lock may need too.
 struct AdmissionQueue<Waiter> {
     enum Verdict: Hashable {
         case admitted, queued
@@ -51,12 +52,14 @@ struct AdmissionQueue<Waiter> {
     }
 
     static var levelCount: Int { 8 }
+    /// Limits the entries in flight that use a reserve. Until their responses arrive, any of them may be a waiter.
+    private static var maximumWeightInReserve: Int { 16 }
 
     let limit: Int
     private(set) var reservedBytes = 0
     var window = EntryWindow()
     var tickets = SlotArray<Ticket>()
-    /// The lines, by level and then by lane. Empty until a call has to wait.
+    /// The lines, by level and then by lane, up to the deepest level at which a call has had to wait.
     var lines: [Line] = []
     var crowds: [NodePath: Crowd] = [:]
     /// The number of calls that are in a line or deferred.
@@ -66,15 +69,13 @@ struct AdmissionQueue<Waiter> {
     /// Whether the most recent search for a call to admit ended for lack of room.
     var isShortOfRoom = false
     private var admittedCounts = [Int](repeating: 0, count: levelCount)
+    private var enteringWeights = [Int](repeating: 0, count: levelCount)
     private var waitingBytes = 0
     private var lastNumber: UInt64 = 0
 
     init(limit: Int) {
         self.limit = limit
     }
-
-    /// Each waiter also needs a watch of the same size as its znode, so waiters must stay within that budget too.
-    var isCrowded: Bool { waitingBytes >= min(limit / 2, WatchTable.byteBudget / 10 * 9) }
 
     // MARK: Requesting admission
 
@@ -88,7 +89,9 @@ struct AdmissionQueue<Waiter> {
     ) -> (ticket: AdmissionTicket, verdict: Verdict) {
         guard demand.bytes + demand.caller.heldBytes <= limit else { return (AdmissionTicket(key: .max), .neverFits) }
         var ticket = Ticket(demand: demand)
-        if mayOvertake, queuedCount == 0, window.hasRoom, !isCrowded, fits(ticket, otherBytes: otherBytes) {
+        if mayOvertake, queuedCount == 0, window.hasRoom, !isCrowded(for: ticket, otherBytes: otherBytes),
+            fits(ticket, otherBytes: otherBytes)
+        {
             ticket.stage = .entering
             reserve(for: ticket)
             return (AdmissionTicket(key: tickets.insert(ticket)), .admitted)
@@ -111,18 +114,40 @@ struct AdmissionQueue<Waiter> {
     }
 
     /// Returns the room that calls at this level leave free for more deeply nested ones.
-    func reserve(atLevel level: Int) -> Int { level == Self.levelCount - 1 ? 0 : limit / 16 >> level }
+    func reserve(atLevel level: Int) -> Int { level == Self.levelCount - 1 ? 0 : (limit / 16) >> level }
+
+    /// Returns the room that would remain if the call were admitted.
+    private func room(after ticket: Ticket, otherBytes: Int) -> Int {
+        limit - otherBytes - reservedBytes - ticket.demand.bytes
+    }
+
+    private func needsReserve(_ ticket: Ticket, otherBytes: Int) -> Bool {
+        ticket.level > 0 && room(after: ticket, otherBytes: otherBytes) < reserve(atLevel: ticket.level - 1)
+    }
+
+    /// Returns whether the call must be deferred if its lock has waiters.
+    func isCrowded(for ticket: Ticket, otherBytes: Int) -> Bool {
+        // Each waiter also needs a watch of the same size as its znode, so waiters must stay within that budget too.
+        waitingBytes >= min(limit / 2, WatchTable.byteBudget / 10 * 9) || needsReserve(ticket, otherBytes: otherBytes)
+    }
 
     func fits(_ ticket: Ticket, otherBytes: Int) -> Bool {
-        let free = limit - otherBytes - reservedBytes - ticket.demand.bytes
+        if ticket.demand.waits, needsReserve(ticket, otherBytes: otherBytes),
+            enteringWeights[ticket.level] >= Self.maximumWeightInReserve
+        {
+            return false
+        }
+        let free = room(after: ticket, otherBytes: otherBytes)
         if free >= reserve(atLevel: ticket.level) { return true }
         // One call at a time may exceed the share of its level, which may be too small for it.
+        if ticket.demand.outlastsTicket, ticket.level == 0, otherBytes > 0 { return false }
         return free >= 0 && admittedCounts[ticket.level...].allSatisfy { $0 == 0 }
     }
 
     private mutating func reserve(for ticket: Ticket) {
         reservedBytes += ticket.demand.bytes
         admittedCounts[ticket.level] += 1
+        enteringWeights[ticket.level] += ticket.demand.weight
         window.begin(weight: ticket.demand.weight)
     }
 
@@ -164,6 +189,7 @@ struct AdmissionQueue<Waiter> {
         ticket.stage = isWaiting ? .waiting : .settled
         tickets[id.key] = ticket
         if previous == .entering {
+            enteringWeights[ticket.level] -= ticket.demand.weight
             window.end(
                 weight: ticket.demand.weight, latency: conditions.writeLatency,
                 sessionTimeout: conditions.sessionTimeout, hasBacklog: queuedCount > deferredCount && !isShortOfRoom)
@@ -172,6 +198,25 @@ struct AdmissionQueue<Waiter> {
         waitingBytes += isWaiting ? ticket.demand.bytes : -ticket.demand.bytes
         crowds[ticket.demand.path, default: Crowd()].waiters += isWaiting ? 1 : -1
         if !isWaiting { updateCrowd(at: ticket.demand.path) }
+    }
+
+    /// Takes room for znodes that the ledger is about to count, first from the reservation of an admitted call.
+    ///
+    /// - Returns: The number of bytes taken from that reservation, or `nil` if there is not enough room.
+    mutating func draw(_ bytes: Int, from id: AdmissionTicket?, otherBytes: Int) -> Int? {
+        guard bytes > 0 else { return 0 }
+        let ticket = id.flatMap { tickets[$0.key] }
+        let drawn = min(bytes, ticket?.demand.bytes ?? 0)
+        let free = limit - otherBytes - reservedBytes - (bytes - drawn)
+        guard drawn == bytes || free >= ticket.map({ reserve(atLevel: $0.level) }) ?? 0 else { return nil }
+        if let id { changeReservation(of: id, by: -drawn) }
+        return drawn
+    }
+
+    mutating func changeReservation(of id: AdmissionTicket, by bytes: Int) {
+        guard tickets[id.key] != nil else { return }
+        tickets.change(id.key) { $0.demand.bytes += bytes }
+        reservedBytes += bytes
     }
 
     /// Removes a call, which has either not been admitted or has deleted its znodes.

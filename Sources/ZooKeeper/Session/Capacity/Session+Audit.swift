@@ -5,33 +5,28 @@ import Locking
 /// The session is not notified when another client deletes one of its ephemeral znodes, and cannot know whether a
 /// create with a lost response succeeded. An audit reads every counted znode to find out.
 extension Session {
-    enum AuditState {
-        case idle(until: Uptime?)
-        /// Each promise is resolved when the audit ends.
-        case running(waiters: [Promise<Void>])
+    struct AuditState {
+        fileprivate var isRunning = false
+        fileprivate var nextStart: Uptime?
+        /// Each promise is resolved when the running audit ends.
+        fileprivate var waiters: [Promise<Void>] = []
     }
 
     private static var maximumConcurrentAuditReads: Int { 32 }
 
     /// Starts an audit unless one is running, the previous one was too recent, or there is nothing to check.
     ///
-    /// - Returns: A promise for the end of the audit, or `nil` if none is running.
-    @discardableResult
-    func auditIfDue() -> Promise<Void>? {
-        let ended = Promise<Void>()
+    /// - Parameter ended: A promise to resolve when the audit ends, or immediately if none is running.
+    func auditIfDue(resolving ended: Promise<Void>? = nil) {
         let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
-            switch core.audit {
-            case .running(let waiters):
-                core.audit = .running(waiters: waiters + [ended])
-                return (true, nil)
-            case .idle(let until):
-                guard !core.ephemerals.isEmpty, until.map({ $0 <= .now }) ?? true else { return (false, nil) }
-                core.audit = .running(waiters: [ended])
-                return (true, core.ephemerals.snapshot)
-            }
+            let isDue =
+                !core.audit.isRunning && !core.ephemerals.isEmpty && core.audit.nextStart.map { $0 <= .now } ?? true
+            if isDue { core.audit.isRunning = true }
+            if core.audit.isRunning, let ended { core.audit.waiters.append(ended) }
+            return (core.audit.isRunning, isDue ? core.ephemerals.snapshot : nil)
         }
         if let snapshot { Task.detached { await self.audit(snapshot) } }
-        return isRunning ? ended : nil
+        if !isRunning { ended?.resolve(()) }
     }
 
     private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
@@ -47,11 +42,10 @@ extension Session {
         }
         let freed = missing.reduce(0) { $0 + ephemeralSize(of: $1) }
         let waiters = core.withLock { core -> [Promise<Void>] in
-            guard case .running(let waiters) = core.audit else { return [] }
             // A session that really is full must not keep the servers busy with audits.
             let pause = freed >= core.admission.limit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
-            core.audit = .idle(until: .now + pause)
-            return waiters
+            defer { core.audit = AuditState(nextStart: .now + pause) }
+            return core.audit.waiters
         }
         admitQueuedCalls()
         for waiter in waiters { waiter.resolve(()) }

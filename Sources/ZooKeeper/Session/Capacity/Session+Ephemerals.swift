@@ -18,13 +18,15 @@ extension Session {
 
     /// Sends a request like ``submit(_:deadline:handler:)``, and counts its ephemeral znodes.
     ///
-    /// - Parameter hasReservation: Whether the caller's admission ticket covers the znodes. Otherwise, the request
-    ///   fails with ``ZooKeeperError/Code/tooManyEphemeralNodes`` if there is no room for them.
+    /// The request fails with ``ZooKeeperError/Code/tooManyEphemeralNodes`` if there is no room for them.
+    ///
+    /// - Parameter ticket: An admitted call whose reservation is used first. Beyond that reservation, the request
+    ///   leaves as much room for nested calls as the call itself had to.
     package func submitCounted(
-        _ request: Request, hasReservation: Bool = false, deadline: ContinuousClock.Instant,
+        _ request: Request, ticket: AdmissionTicket? = nil, deadline: ContinuousClock.Instant,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
-        switch beginChange(request, hasReservation: hasReservation) {
+        switch beginChange(request, ticket: ticket) {
         case .success(let change):
             submit(request, deadline: deadline) { [self] result in
                 completeChange(change, result)
@@ -39,12 +41,14 @@ extension Session {
     /// Sends a request like ``perform(_:deadline:)``, and counts its ephemeral znodes. If there is no room for them,
     /// first checks whether other clients have deleted some of the counted znodes.
     func performCounted(_ request: Request, deadline: ContinuousClock.Instant) async -> RequestResult {
-        var attempt = beginChange(request, hasReservation: false)
-        if case .failure = attempt, let audit = auditIfDue() {
-            let timer = TimerThread.shared.schedule(at: deadline) { audit.resolve(()) }
+        var attempt = beginChange(request, ticket: nil)
+        if case .failure = attempt {
+            let audited = Promise<Void>()
+            auditIfDue(resolving: audited)
+            let timer = TimerThread.shared.schedule(at: deadline) { audited.resolve(()) }
             defer { TimerThread.shared.cancel(timer) }
-            guard await audit.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
-            attempt = beginChange(request, hasReservation: false)
+            guard await audited.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
+            attempt = beginChange(request, ticket: nil)
         }
         switch attempt {
         case .success(let change):
@@ -62,10 +66,15 @@ extension Session {
         core.withLock { isNameKnown ? $0.ephemerals.record(path) : $0.ephemerals.recordUnnamed(withPrefix: path) }
     }
 
+    private struct CountedRequest: Sendable {
+        var change: EphemeralLedger.Change
+        var ticket: AdmissionTicket?
+        /// The room that was taken from the ticket's reservation.
+        var drawnBytes = 0
+    }
+
     /// Returns `nil` for a request that cannot affect the count.
-    private func beginChange(
-        _ request: Request, hasReservation: Bool
-    ) -> Result<EphemeralLedger.Change?, RequestFailure> {
+    private func beginChange(_ request: Request, ticket: AdmissionTicket?) -> Result<CountedRequest?, RequestFailure> {
         let operations: [Transaction.Operation]
         switch request {
         case .create(let path, _, let mode, _) where mode.isEphemeral:
@@ -77,17 +86,24 @@ extension Session {
         return core.withLock { core in
             // A request in a session that has ended is never sent, and must fail with the reason for that.
             if case .ended = core.connectionStatus { return .success(nil) }
-            let growth = hasReservation ? 0 : core.ephemerals.growth(after: operations)
-            guard growth <= 0 || core.ephemeralBytes + growth <= core.admission.limit else {
+            let growth = core.ephemerals.growth(after: operations)
+            guard let drawn = core.admission.draw(growth, from: ticket, otherBytes: core.ephemerals.bytes) else {
                 return .failure(core.noRoomFailure("no room for \(growth) more bytes"))
             }
-            return .success(core.ephemerals.begin(operations))
+            return .success(
+                CountedRequest(change: core.ephemerals.begin(operations), ticket: ticket, drawnBytes: drawn))
         }
     }
 
-    private func completeChange(_ change: EphemeralLedger.Change?, _ result: RequestResult) {
-        guard let change else { return }
-        core.withLock { $0.ephemerals.complete(change, result) }
+    private func completeChange(_ request: CountedRequest?, _ result: RequestResult) {
+        guard let request else { return }
+        core.withLock { core in
+            core.ephemerals.complete(request.change, result)
+            guard let ticket = request.ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else {
+                return
+            }
+            core.admission.changeReservation(of: ticket, by: request.drawnBytes)
+        }
         admitQueuedCalls()
     }
 }

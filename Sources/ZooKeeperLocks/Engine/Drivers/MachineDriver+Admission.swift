@@ -67,8 +67,8 @@ extension AdmissionDemand.Caller {
             guard let lease = enclosing.body.lease, !lease.isLockReleased else { continue }
             let driver = lease.contender.driver
             if enclosing.awaitsCurrentTask, !Set(paths()).isDisjoint(with: driver.paths) { holdsRequestedLock = true }
-            // The scopes of a reentrant lock share one contender.
-            guard enclosing.awaitsCurrentTask, !counted.contains(ObjectIdentifier(driver)) else { continue }
+            // Another task's body can still release its lock, and the scopes of a reentrant lock share one contender.
+            guard enclosing.taskDistance == 0, !counted.contains(ObjectIdentifier(driver)) else { continue }
             counted.append(ObjectIdentifier(driver))
             heldBytes += driver.reservedBytes
         }

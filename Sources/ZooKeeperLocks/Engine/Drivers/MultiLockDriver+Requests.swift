@@ -116,8 +116,10 @@ extension MultiLockDriver {
         let createAll: @Sendable () -> Void = { [self] in
             for (queue, path) in paths.enumerated() {
                 ensureExists(path, ParentData.empty, entry) { result in
-                    let post: @Sendable () -> Void = { entry.post(.parentCreated(step: step, queue: queue, result)) }
-                    if let pins, case .success = result { pins.pin(path, completion: post) } else { post() }
+                    guard let pins, case .success = result else {
+                        return entry.post(.parentCreated(step: step, queue: queue, result))
+                    }
+                    pins.pin(path) { entry.post(.parentCreated(step: step, queue: queue, $0)) }
                 }
             }
         }

@@ -84,8 +84,8 @@ public struct BatchClaim: Sendable {
 
     /// Claims up to `count` of `items` in the order given, skipping items that another owner holds.
     ///
-    /// The call first waits until the session has room for the ephemeral znodes of `count` items. If the session could
-    /// never hold that many, the call fails with `tooManyEphemeralNodes` once the claimed items have filled it.
+    /// If the session has no room for the items' ephemeral znodes, the call holds no items while it waits for room. It
+    /// fails with `tooManyEphemeralNodes` if the timeout expires first, or if the items could never fit.
     ///
     /// The call survives connection loss. If the session expires, the items claimed so far are lost, and the call
     /// restarts in the next session with the remaining timeout.
@@ -112,13 +112,19 @@ public struct BatchClaim: Sendable {
         if let error = validationError(items, count, timeout) { throw .session(error) }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
+        // Other workers may hold most of the items, so at first reserve room only for the first requests.
+        var reserved = min(count, items.count, ClaimRound.maximumInFlight)
         while true {
             let session = try await session(by: deadline)
-            switch await claim(items, upTo: count, in: session, by: deadline, (file, line)) {
+            switch await claim(items, upTo: count, reserving: reserved, in: session, by: deadline, (file, line)) {
             case .success(let batch): return batch
             // The markers and claims were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:
                 continue
+            case .failure(let failure)
+            where failure.code == .tooManyEphemeralNodes && reserved < min(count, items.count)
+                && ContinuousClock.now < deadline:
+                reserved = min(count, items.count)
             case .failure(let failure): throw error(failure)
             }
         }
@@ -127,19 +133,17 @@ public struct BatchClaim: Sendable {
     /// Makes one attempt in one session. This runs off the caller's actor, which may be busy, because `maximumHold` is
     /// measured from the moment when the batch is confirmed.
     ///
+    /// - Parameter reserved: The number of items to reserve room for.
     /// - Returns: A batch whose lease is confirmed and being renewed. On failure, no items remain claimed.
     @concurrent private func claim(
-        _ items: [String], upTo count: Int, in session: Session, by deadline: ContinuousClock.Instant,
+        _ items: [String], upTo count: Int, reserving reserved: Int, in session: Session,
+        by deadline: ContinuousClock.Instant,
         _ origin: (file: String, line: Int)
     ) async -> Result<ClaimedBatch, RequestFailure> {
-        let admission = ClaimAdmission(self, items, wanted: count, in: session)
+        let admission = ClaimAdmission(self, items, count: reserved, in: session)
         defer { admission.end() }
-        let hasReservation: Bool
-        switch await admission.wait(until: deadline) {
-        case .success(let isReserved): hasReservation = isReserved
-        case .failure(let failure): return .failure(failure)
-        }
-        let run = ClaimRun(self, items, wanted: count, in: session, by: deadline, hasReservation: hasReservation)
+        if case .failure(let failure) = await admission.wait(until: deadline) { return .failure(failure) }
+        let run = ClaimRun(self, items, wanted: count, in: session, by: deadline, ticket: admission.ticket.current)
         switch await run.run() {
         case .failure(let failure): return .failure(failure)
         case .success(let obtained):

@@ -1,11 +1,10 @@
 import ZooKeeper
 
-/// Keeps a claim in the client until its session has room for the requests and znodes of all wanted items.
+/// Keeps a claim in the client until its session has room for the requests and znodes of some items.
 ///
 /// The reservation lasts only for the call. Each item is counted separately from its claim until its release.
 final class ClaimAdmission: AdmissionWaiter {
-    /// Whether room was reserved. It is not if the wanted items could never fit, because fewer may turn out to be free.
-    typealias Outcome = Result<Bool, RequestFailure>
+    typealias Outcome = Result<Void, RequestFailure>
 
     /// A claim limits its own requests in flight. With a larger weight, one long claim would stop all other entries.
     private static let maximumWeight = 32
@@ -14,13 +13,13 @@ final class ClaimAdmission: AdmissionWaiter {
     private let session: Session
     private let isForHolder: Bool
     private let outcome = Promise<Outcome>()
-    private let ticket = Promise<AdmissionTicket>()
+    /// Set unless no items were requested.
+    let ticket = Promise<AdmissionTicket>()
 
-    init(_ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session) {
+    init(_ recipe: BatchClaim, _ items: [String], count: Int, in session: Session) {
         self.session = session
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
-        let count = min(wanted, items.count)
         let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.utf8.count, max($0.1, $1.utf8.count)) }
         let parents =
             session.ephemeralSize(of: ClaimPaths.claims(recipe.path))
@@ -28,12 +27,13 @@ final class ClaimAdmission: AdmissionWaiter {
         // The item's name appears in both paths, which also contain three more slashes.
         let bytes = count * (parents + 3 + Self.markerLength) + 2 * min(total, count * longest)
         guard count > 0 else {
-            outcome.resolve(.success(false))
+            outcome.resolve(.success(()))
             return
         }
-        let demand = AdmissionDemand(
+        var demand = AdmissionDemand(
             path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), waits: true,
             caller: .init(for: [], on: recipe.client, in: bodies))
+        demand.outlastsTicket = true
         let admission = session.requestAdmission(demand, for: self)
         ticket.resolve(admission.ticket)
         if let event = admission.event { admissionChanged(event, in: session) }
@@ -42,9 +42,9 @@ final class ClaimAdmission: AdmissionWaiter {
 
     func admissionChanged(_ event: Session.AdmissionEvent, in session: Session) {
         switch event {
-        case .admitted: outcome.resolve(.success(true))
+        case .rejected(let failure): outcome.resolve(.failure(failure))
         // In a session that has ended, the first request reports the reason.
-        case .rejected, .sessionEnded: outcome.resolve(.success(false))
+        case .admitted, .sessionEnded: outcome.resolve(.success(()))
         case .shuttingDown(let stage): if stage == .closing || !isForHolder { outcome.resolve(.failure(.shuttingDown)) }
         }
     }

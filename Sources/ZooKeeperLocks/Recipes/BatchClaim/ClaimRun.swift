@@ -27,8 +27,8 @@ final class ClaimRun: Sendable {
     private let session: Session
     private let items: [String]
     private let deadline: ContinuousClock.Instant
-    /// Whether the caller has reserved room for the znodes of all wanted items.
-    private let hasReservation: Bool
+    /// The room that the caller has reserved for the items' znodes.
+    private let ticket: AdmissionTicket?
     private let record: [UInt8]
     /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
     private let marker = RandomUUID.next()
@@ -37,13 +37,13 @@ final class ClaimRun: Sendable {
 
     init(
         _ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session, by deadline: ContinuousClock.Instant,
-        hasReservation: Bool
+        ticket: AdmissionTicket?
     ) {
         self.recipe = recipe
         self.session = session
         self.items = items
         self.deadline = deadline
-        self.hasReservation = hasReservation
+        self.ticket = ticket
         record = Owner.current(label: recipe.options.label, payload: recipe.options.payload).data
         core = Locked(Core(round: ClaimRound(items, wanted: wanted)))
     }
@@ -111,7 +111,7 @@ final class ClaimRun: Sendable {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submitCounted(request, hasReservation: hasReservation, deadline: deadline) { [self] in
+        session.submitCounted(request, ticket: ticket, deadline: deadline) { [self] in
             handle(Self.response($0), index)
         }
     }

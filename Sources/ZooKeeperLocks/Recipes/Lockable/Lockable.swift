@@ -127,7 +127,7 @@ extension Lockable {
             }
         } catch {
             // A timeout that `body` throws belongs to another lock.
-            guard !isAcquired, case LockError.timedOut = error else { throw error }
+            guard !isAcquired, (error as? LockError)?.isTimeout == true else { throw error }
             return nil
         }
     }

@@ -27,7 +27,9 @@ import ZooKeeperTestKit
     private func ephemeralBytes(_ client: ZooKeeperClient, under path: NodePath = .root) async throws -> Int {
         guard let (names, stat) = try? await client.childrenAndStat(path) else { return 0 }
         var total = stat.ephemeralOwner == client.sessionID ? 4 + path.string.utf8.count : 0
-        for name in names { total += try await ephemeralBytes(client, under: path.appending(name)) }
+        for name in names where name != "zookeeper" {
+            total += try await ephemeralBytes(client, under: path.appending(name))
+        }
         return total
     }
 
@@ -203,7 +205,7 @@ import ZooKeeperTestKit
                     group.addTask {
                         try await orders.withLock(name(number)) { _ in
                             holders.add()
-                            await isFull.value()
+                            _ = await isFull.valueUnlessCancelled()
                             try await orders.withLock(name(number) + "b") { _ in
                                 try await orders.withLock(name(number) + "c") { _ in _ = finished.add() }
                             }
@@ -247,6 +249,43 @@ import ZooKeeperTestKit
     }
 
     // MARK: Batch claims
+
+    @Test func largeClaimNeedsRoomOnlyForTheItemsThatItGets() async throws {
+        var configuration = configuration
+        configuration.maximumEphemeralBytes = 56_000
+        try await ensemble.with(configuration) { client in
+            let (jobs, items) = (try client.batchClaim("/jobs"), (0..<800).map { "\($0)" })
+            let first = try await jobs.claim(Array(items[..<400]), upTo: 400)
+            #expect(try await jobs.claim(Array(items[..<400]), upTo: 400).isEmpty)
+            // These items are free, so the claim runs out of room and then waits.
+            async let second = jobs.claim(Array(items[400...]), upTo: 400)
+            try await waitUntil { first.session.queuedCallCount == 1 }
+            await first.release()
+            let batch = try await second
+            #expect(batch.count == 400 && batch.items.allSatisfy { $0.attempt == 1 })
+            await batch.release()
+        }
+    }
+
+    @Test func heldBatchesLeaveRoomForNestedCalls() async throws {
+        try await ensemble.with(configuration) { client in
+            let (jobs, holders, isFull) = (try client.batchClaim("/jobs"), Recorder<Session>(), Promise<Void>())
+            try await withThrowingDiscardingTaskGroup { group in
+                for number in 0..<60 {
+                    group.addTask {
+                        try await jobs.withBatch(of: [name(number)], upTo: 1) { batch in
+                            holders.append(batch.session)
+                            _ = await isFull.valueUnlessCancelled()
+                            try await client.lock("/" + name(number) + name(0) + name(0)).withLock { _ in }
+                        }
+                    }
+                }
+                try await waitUntil { holders.all.count + (holders.all.first?.queuedCallCount ?? 0) == 60 }
+                #expect(try await ephemeralBytes(client) <= Self.limit / 16 * 15)
+                isFull.resolve(())
+            }
+        }
+    }
 
     @Test func batchClaimWaitsForRoomAndFailsIfItCanNeverFit() async throws {
         try await ensemble.with(configuration) { client in

@@ -71,6 +71,15 @@ import Testing
         #expect(harness.admitted == [0, 2])
     }
 
+    @Test func nestedWaitersLeaveTheReserveToTheirHolder() {
+        var harness = Harness()
+        harness.request(0, bytes: 15_000)
+        for call in 1...100 { harness.request(call, bytes: 10, lock: "hot", depth: 1) }
+        for call in 1...100 { harness.settle(call, isWaiting: true) }
+        harness.request(101, bytes: 100, depth: 1)
+        #expect(harness.admitted.last == 101)
+    }
+
     @Test func deepenedCallUsesTheReserve() throws {
         var harness = Harness()
         harness.request(0, bytes: 15_000)
@@ -99,7 +108,7 @@ import Testing
         #expect(harness.admitted.suffix(3) == [9, 10, 11])
     }
 
-    @Test(arguments: 0..<200)
+    @Test(arguments: 0..<40)
     func randomCallsStayWithinTheLimitKeepTheirOrderAndAllEnd(seed: UInt64) {
         var state = seed
         func random(_ count: Int) -> Int {

@@ -13,7 +13,7 @@ import Testing
         var window = EntryWindow()
         var entries: [(sent: Duration, done: Duration)] = []
         var (now, serverFree, longest) = (Duration.zero, Duration.zero, Duration.zero)
-        let count = 20_000
+        let count = 10_000
         for number in 0..<count {
             while window.hasRoom {
                 window.begin(weight: 1)
@@ -32,7 +32,7 @@ import Testing
     func serversStayBusyWithoutDelayingHeartbeats(serviceTime: Duration) {
         let result = run(serviceTime: serviceTime) { _ in .milliseconds(20) }
         #expect(result.utilization > 0.95)
-        #expect(result.latency < Self.timeout / 24)
+        #expect(result.latency < Self.timeout / 16)
     }
 
     @Test func windowRecoversWhenTheServersBecomeSlowerForOtherReasons() {

@@ -22,23 +22,25 @@ final class PathPins: Sendable {
 
     private var deadline: ContinuousClock.Instant { .now + lockQueue.client.configuration.requestTimeout }
 
-    /// Pins a path that existed a moment ago, and then calls `completion`. A failure is not reported, because the entry
-    /// transaction either succeeds without the pin or reports the cause itself.
-    func pin(_ path: NodePath, attempt: Int = 1, completion: @escaping @Sendable () -> Void) {
-        guard pins.withLock({ $0 != nil }) else { return completion() }
+    /// Pins a path that existed a moment ago, and then calls `completion`. It reports only a lack of room. After any
+    /// other failure, the entry transaction either succeeds without the pin or reports the cause itself.
+    func pin(_ path: NodePath, attempt: Int = 1, completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void)
+    {
+        guard pins.withLock({ $0 != nil }) else { return completion(.success(())) }
         let (node, acl) = (path.appending(unchecked: name), lockQueue.configuration.acl)
         if attempt > 1 {
-            session.submit(.create(path, data: ParentData.empty, mode: .container, acl: acl), deadline: deadline) { _ in
-            }
+            let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
+            session.submit(request, deadline: deadline) { _ in }
         }
         session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
             [self] result in
             if case .failure(let failure) = result, !failure.outcomeIsUnknown {
-                guard failure.code == .noNode, attempt < Self.maximumAttempts else { return completion() }
+                if failure.code == .tooManyEphemeralNodes { return completion(.failure(failure)) }
+                guard failure.code == .noNode, attempt < Self.maximumAttempts else { return completion(.success(())) }
                 return pin(path, attempt: attempt + 1, completion: completion)
             }
             if pins.withLock({ $0?.insert(node) == nil }) { remove(node) }
-            completion()
+            completion(.success(()))
         }
     }
 
