@@ -6,7 +6,7 @@ import ZooKeeperTestKit
 
 extension Work {
     private static let overloadInterval = Duration.seconds(20)
-    /// On the global executor, a burst would delay the tasks that record renewals, and holders would appear to be late.
+    /// A burst loads the client. On the global executor, it would also keep the other workloads' tasks from running.
     private static let overloadExecutor = QueueExecutor()
 
     /// Starts thousands of concurrent calls on distinct keys, at regular intervals.

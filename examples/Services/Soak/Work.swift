@@ -18,6 +18,7 @@ struct Work: Service {
     let shutdown: Shutdown
     let assignment: WorkerAssignment
     let singleKeyGrants = SingleKeyGrants()
+    let renewals = Poller()
 
     private static let attempts = Atomic(0)
 
@@ -249,32 +250,28 @@ struct Work: Service {
         @Sendable func record(_ kind: LockHistory.Kind) { for path in paths { journal.write(path, kind) } }
         let granted = lease.validUntil
         record(.granted(contender, token: lease.fencingToken, validUntil: granted))
-        // Record renewals in a separate task, because the work may be blocked on the database while the lease is
-        // renewed.
-        let renewals = Task {
-            var until = granted
-            while !Task.isCancelled {
-                try await Task.sleep(for: .milliseconds(20))
+        // Record renewals on another thread, because the work may be blocked on the database while the lease is renewed.
+        let until = Mutex(granted)
+        @Sendable func recordRenewal() {
+            until.withLock { until in
                 let promise = shutdown.promise(from: until, to: lease.validUntil)
-                guard promise != until else { continue }
+                guard promise != until else { return }
                 until = promise
                 record(.renewed(contender, validUntil: until))
             }
         }
         await withTaskCancellationHandler {
-            var counters: [String: Int] = [:]
-            if isCounted {
-                for path in paths { counters[path] = try? await ledger.begin(path, lease.fencingToken) }
+            await renewals.polling(recordRenewal) {
+                var counters: [String: Int] = [:]
+                if isCounted {
+                    for path in paths { counters[path] = try? await ledger.begin(path, lease.fencingToken) }
+                }
+                try? await Task.sleep(for: length)
+                // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
+                if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
+                // Deliberately write without checking the lease, so that stale writes reach the database.
+                for (path, value) in counters { try? await ledger.end(path, lease.fencingToken, value: value + 1) }
             }
-            try? await Task.sleep(for: length)
-            // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
-            if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
-            // Deliberately write without checking the lease, so that stale writes reach the database.
-            for (path, value) in counters { try? await ledger.end(path, lease.fencingToken, value: value + 1) }
-            // Wait inside the handler's scope, because this can take a while and a cancellation during the wait must
-            // also be recorded.
-            renewals.cancel()
-            _ = await renewals.result
         } onCancel: {
             record(.cancelled(contender))
             pauses.recordSchedulingDelay(of: contender.name)
