@@ -128,6 +128,9 @@ extension Session {
         /// session holds no grants, the lease must stay long enough for a grant that starts at any time before the next
         /// quorum write confirms this one.
         mutating func recordResponse(from start: Uptime, to end: Uptime, isQuorumWrite: Bool) {
+            // After a pause of the process, a queued response can be handled before the overdue timer. It must not
+            // revive a lease that has expired, because the timer is about to end the grants that depend on it.
+            if grantCount > 0, let until = clock.validUntil, until <= end { return }
             let minimum = grantCount > 0 ? .zero : intervals.minimumRemaining + intervals.confirmation
             clock.recordResponse(from: start, to: end, isQuorumWrite: isQuorumWrite, minimumRemaining: minimum)
         }

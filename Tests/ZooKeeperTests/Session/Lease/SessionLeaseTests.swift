@@ -25,6 +25,23 @@ import Testing
         func close() {}
     }
 
+    @Test func responseHandledAfterTheLeaseExpiredDoesNotKeepItsGrants() throws {
+        let (start, timeout) = (Uptime.now, Duration.seconds(12))
+        var lease = Session.LeaseRenewal(Session.LeaseSettings(), timeout: timeout)
+        lease.clock.recordNoConnection(at: start)
+        lease.connected(timeout: timeout)
+        func write(at second: Int, until end: Int) {
+            lease.recordResponse(from: start + .seconds(second), to: start + .seconds(end), isQuorumWrite: true)
+        }
+        write(at: 0, until: 0)
+        _ = lease.add(Session.MonitoredNode(node: .root, onEnd: { _ in }))
+        for second in [2, 4, 6] { write(at: second, until: second) }
+        let expiry = try #require(lease.validUntil(confirmed: false))
+        #expect(expiry < start + .seconds(13))
+        write(at: 8, until: 13)
+        #expect(lease.endExpiredGrants(at: start + .seconds(13)).count == 1)
+    }
+
     /// Otherwise, a client that had to wait for its servers would lose its first lock soon after acquiring it, or would
     /// wait even though the lock is free.
     @Test func timeBeforeFirstConnectionDoesNotShortenLease() async throws {
