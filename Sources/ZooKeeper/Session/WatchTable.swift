@@ -24,7 +24,7 @@ struct WatchTable {
     static let byteBudget = 1_000_000
 
     /// The part of the budget that optional watches leave free.
-    static let essentialReserve = byteBudget / 32
+    static let essentialReserve = byteBudget / 8
 
     private var entries = SlotArray<Entry>()
     /// Whether a watch may have lost its last subscriber since the last search for unused watches found none. Without

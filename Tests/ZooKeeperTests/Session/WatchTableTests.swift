@@ -29,7 +29,7 @@ import Testing
         while table.insert(path: path, child: "\(count)", list: .data, isOptional: true, handler: { _ in }) != nil {
             count += 1
         }
-        #expect(table.bytes > WatchTable.byteBudget / 10 * 9)
+        #expect(table.bytes > WatchTable.byteBudget / 10 * 8)
         #expect(table.insert(path: path, list: .data) { _ in } != nil)
     }
 

@@ -7,9 +7,10 @@
 ///
 /// - A nested call goes ahead of less deeply nested ones, and may use room that they may not. Outer calls leave 1/16 of
 ///   the limit free, and each level of nesting leaves half as much as the level outside it.
-/// - Once contenders that wait for other contenders take about half of the room, the session is *crowded*. A call for a
-///   lock that already has such waiters is then *deferred* until half of them have left, and lets other calls pass.
-///   The same applies to a nested call that needs the reserve, which the holder of that lock may need too.
+/// - Once contenders that wait for other contenders take half of the room, or are about to run out of watches, the
+///   session is *crowded*. A call for a lock that already has such waiters is then *deferred* until half of them have
+///   left, and lets other calls pass. The same applies to a nested call that needs the reserve, which the holder of
+///   that lock may need too.
 struct AdmissionQueue<Waiter> {
     enum Verdict: Hashable {
         case admitted, queued
@@ -127,8 +128,11 @@ struct AdmissionQueue<Waiter> {
 
     /// Returns whether the call must be deferred if its lock has waiters.
     func isCrowded(for ticket: Ticket, otherBytes: Int) -> Bool {
-        // Each waiter also needs a watch of the same size as its znode, so waiters must stay within that budget too.
-        waitingBytes >= min(limit / 2, WatchTable.byteBudget / 10 * 9) || needsReserve(ticket, otherBytes: otherBytes)
+        // Each contender also has a watch of the same size as its znode. A holder can do without, but a waiter cannot.
+        let isShortOfWatches =
+            reservedBytes >= WatchTable.byteBudget - WatchTable.essentialReserve
+            && waitingBytes >= WatchTable.essentialReserve / 2
+        return waitingBytes >= limit / 2 || isShortOfWatches || needsReserve(ticket, otherBytes: otherBytes)
     }
 
     func fits(_ ticket: Ticket, otherBytes: Int) -> Bool {

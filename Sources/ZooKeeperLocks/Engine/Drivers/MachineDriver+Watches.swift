@@ -77,7 +77,7 @@ extension MachineDriver {
         let (path, handler) = (path(ofQueue: queue), watchHandler(in: queue, entry))
         if isOwn {
             let watch = try entry.session.reserveWatch(
-                on: path, child: name, by: .get, isOptional: true, handler: handler)
+                on: path, child: name, by: .get, isOptional: defersWatch(on: name), handler: handler)
             return (watch, .needsRequest)
         }
         return try entry.session.joinWatch(on: path, child: name, handler: handler) {

@@ -9,7 +9,7 @@ import Testing
         var tickets: [Int: AdmissionTicket] = [:]
         var admitted: [Int] = []
         var rejected: [Int] = []
-        private let conditions = AdmissionQueue<Int>.Conditions(writeLatency: nil, sessionTimeout: .seconds(12))
+        let conditions = AdmissionQueue<Int>.Conditions(writeLatency: nil, sessionTimeout: .seconds(12))
 
         mutating func request(_ call: Int, bytes: Int, lock: String? = nil, depth: Int = 0, waits: Bool = true) {
             var caller = AdmissionDemand.Caller()
@@ -78,6 +78,17 @@ import Testing
         for call in 1...100 { harness.settle(call, isWaiting: true) }
         harness.request(101, bytes: 100, depth: 1)
         #expect(harness.admitted.last == 101)
+    }
+
+    @Test func waitersStayWithinTheWatchesThatHoldersLeaveFree() {
+        var harness = Harness(queue: AdmissionQueue(limit: Session.defaultEphemeralLimit))
+        harness.request(0, bytes: WatchTable.byteBudget)
+        harness.settle(0)
+        for call in 1...200 {
+            harness.request(call, bytes: 1_000, lock: "hot")
+            harness.settle(call, isWaiting: true)
+        }
+        #expect((50...WatchTable.essentialReserve / 1_000).contains(harness.admitted.count - 1))
     }
 
     @Test func deepenedCallUsesTheReserve() throws {
