@@ -50,7 +50,7 @@ extension ZooKeeperError.Code {
     static let permissionRemedy = "change the ACL, or configure a credential that has the permission"
 
     static let ephemeralRemedy =
-        "hold fewer locks or ephemeral znodes at a time, use shorter paths, or spread them over more clients"
+        "request fewer locks or ephemeral znodes at a time, use shorter paths, or spread them over more clients"
 
     static let sessionTimeoutRemedy =
         "a crashed holder would block its lock for that long, so lower minSessionTimeout or tickTime on the servers "

@@ -132,7 +132,7 @@ extension LockError: CustomStringConvertible {
         switch self {
         case .timedOut(let path, let ahead, let holder):
             "lock \(path): not acquired in time; "
-                + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not respond to this call or to earlier ones")
+                + (ahead.map { "\($0) ahead" } ?? "ZooKeeper did not respond, or this client has a backlog of calls")
                 + (holder.map { "; held by \($0)" } ?? "")
                 + (holder?.lockHeldByCaller.map { "; the calling task itself holds \($0), so it waited for itself" }
                     ?? "")

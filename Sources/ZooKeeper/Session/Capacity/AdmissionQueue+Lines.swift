@@ -44,8 +44,15 @@ extension AdmissionQueue {
     ///
     /// - Parameter otherBytes: The size of the session's ephemeral znodes that no ticket covers.
     mutating func next(otherBytes: Int) -> (waiter: Waiter, verdict: Verdict)? {
-        isShortOfRoom = false
+        let wasShortOfRoom = blockedBytes.take() != nil
         guard queuedCount > 0, window.hasRoom else { return nil }
+        if prefersEarliestCall, !wasShortOfRoom, levelsInUse.count > 1,
+            let (_, key, ticket) = levelsInUse.compactMap({ earliestCall(at: $0, excluding: 0) })
+                .min(by: { $0.2.number < $1.2.number }),
+            crowds[ticket.demand.path] == nil, fits(ticket, otherBytes: otherBytes)
+        {
+            return admit(key).map { ($0, .admitted) }
+        }
         for level in levelsInUse.reversed() {
             // A call that lacks room blocks the later calls of its level and all calls of the outer levels.
             var isBlocked = isShortOfRoom
@@ -60,7 +67,7 @@ extension AdmissionQueue {
                     continue
                 }
                 if !isBlocked, fits(ticket, otherBytes: otherBytes) { return admit(key).map { ($0, .admitted) } }
-                isShortOfRoom = true
+                blockedBytes = blockedBytes ?? ticket.demand.bytes
                 isBlocked = isBlocked || lane != .large
                 passedLanes |= 1 << lane.rawValue
             }

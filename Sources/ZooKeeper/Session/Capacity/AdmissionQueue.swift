@@ -67,8 +67,10 @@ struct AdmissionQueue<Waiter> {
     private(set) var queuedCount = 0
     /// How many of those are deferred.
     var deferredCount = 0
-    /// Whether the most recent search for a call to admit ended for lack of room.
-    var isShortOfRoom = false
+    /// The size of the first call that lacked room in the most recent search, or `nil` if none did.
+    var blockedBytes: Int?
+    /// Alternates, so that a steady stream of nested calls cannot take the whole window.
+    var prefersEarliestCall = false
     private var admittedCounts = [Int](repeating: 0, count: levelCount)
     private var enteringWeights = [Int](repeating: 0, count: levelCount)
     private var waitingBytes = 0
@@ -77,6 +79,8 @@ struct AdmissionQueue<Waiter> {
     init(limit: Int) {
         self.limit = limit
     }
+
+    var isShortOfRoom: Bool { blockedBytes != nil }
 
     // MARK: Requesting admission
 
@@ -161,6 +165,7 @@ struct AdmissionQueue<Waiter> {
         let (waiter, wasDeferred) = (ticket.waiter.take(), ticket.stage == .deferred)
         ticket.stage = .entering
         tickets[key] = ticket
+        prefersEarliestCall.toggle()
         reserve(for: ticket)
         dequeue(ticket, wasDeferred: wasDeferred)
         return waiter
@@ -172,7 +177,7 @@ struct AdmissionQueue<Waiter> {
             deferredCount -= 1
             updateCrowd(at: ticket.demand.path)
         }
-        if queuedCount == 0 { (lines, isShortOfRoom) = ([], false) }
+        if queuedCount == 0 { (lines, blockedBytes) = ([], nil) }
     }
 
     // MARK: After admission

@@ -94,7 +94,11 @@ extension Session {
     package func delay(of ticket: AdmissionTicket) -> AdmissionDelay? {
         core.withLock { core in
             switch core.admission.obstacle(for: ticket) {
-            case .noRoom: .noRoom(core.noRoomFailure("the timeout expired while the call waited for room"))
+            case .noRoom:
+                .noRoom(
+                    core.noRoomFailure(
+                        "the timeout expired while the call waited for room, and the first waiting call needs "
+                            + "\(core.admission.blockedBytes ?? 0) bytes"))
             case .waiters(let count): .waiters(count)
             case .backlog, nil: nil
             }
@@ -158,6 +162,7 @@ extension Session {
             let metadata: Logger.Metadata = [
                 "zookeeper.lock.calls": "\(core.admission.queuedCount)",
                 "zookeeper.ephemeral.bytes": "\(core.ephemeralBytes)",
+                "zookeeper.ephemeral.needed": "\(core.admission.blockedBytes ?? 0)",
                 "zookeeper.ephemeral.limit": "\(core.admission.limit)",
             ]
             return (core.admission.isShortOfRoom, metadata)
@@ -166,7 +171,7 @@ extension Session {
         guard let warning else { return }
         let message =
             lacksRoom
-            ? "lock calls are waiting for room, because the session's ephemeral znodes have reached "
+            ? "lock calls are waiting for room, because the next one would take the session too close to "
                 + "maximumEphemeralBytes; \(ZooKeeperError.Code.ephemeralRemedy)"
             : "lock calls are waiting in the client, because they arrive faster than the servers can handle them"
         logger.report(.warning, "\(message)", metadata: warning)

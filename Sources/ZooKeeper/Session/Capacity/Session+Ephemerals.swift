@@ -116,6 +116,7 @@ extension Session.Core {
         RequestFailure(
             .tooManyEphemeralNodes,
             detail: "\(problem): the paths of this session's ephemeral znodes take \(ephemeralBytes) bytes, and "
-                + "maximumEphemeralBytes is \(admission.limit); \(ZooKeeperError.Code.ephemeralRemedy)")
+                + "maximumEphemeralBytes is \(admission.limit), of which lock calls leave 1/16 for nested calls; "
+                + "\(ZooKeeperError.Code.ephemeralRemedy)")
     }
 }

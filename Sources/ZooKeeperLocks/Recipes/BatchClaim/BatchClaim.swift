@@ -121,8 +121,9 @@ public struct BatchClaim: Sendable {
             // The markers and claims were deleted with the expired session, so the items are free again.
             case .failure(let failure) where failure.code == .sessionExpired && ContinuousClock.now < deadline:
                 continue
+            // The reservation was too small, or was used up by requests whose responses were lost.
             case .failure(let failure)
-            where failure.code == .tooManyEphemeralNodes && reserved < min(count, items.count)
+            where failure.code == .tooManyEphemeralNodes && !failure.wasNeverSent
                 && ContinuousClock.now < deadline:
                 reserved = min(count, items.count)
             case .failure(let failure): throw error(failure)

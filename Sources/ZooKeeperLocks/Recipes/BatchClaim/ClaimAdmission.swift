@@ -42,7 +42,9 @@ final class ClaimAdmission: AdmissionWaiter {
 
     func admissionChanged(_ event: Session.AdmissionEvent, in session: Session) {
         switch event {
-        case .rejected(let failure): outcome.resolve(.failure(failure))
+        case .rejected(var failure):
+            failure.wasNeverSent = true
+            outcome.resolve(.failure(failure))
         // In a session that has ended, the first request reports the reason.
         case .admitted, .sessionEnded: outcome.resolve(.success(()))
         case .shuttingDown(let stage): if stage == .closing || !isForHolder { outcome.resolve(.failure(.shuttingDown)) }

@@ -267,6 +267,24 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func claimWhoseReservationALostResponseUsedUpWaitsAgain() async throws {
+        try await ensemble.with(configuration) { client in
+            try await ensemble.with { other in
+                let taken = try await other.batchClaim("/jobs").claim([name(0)], upTo: 1)
+                let leases = try await fill(client)
+                for lease in leases.suffix(2) { await lease.release() }
+                // The first item may have been claimed, so it keeps its room although the claim moves on.
+                try await waitForChildren(of: NodePath("/full"), client, count: leases.count - 2)
+                try await ensemble.dropNextReply(of: client)
+                let batch = try await client.batchClaim("/jobs").claim([name(0), name(1)], upTo: 1)
+                #expect(batch.items.map(\.id) == [name(1)])
+                await batch.release()
+                await taken.release()
+                withExtendedLifetime(leases) {}
+            }
+        }
+    }
+
     @Test func heldBatchesLeaveRoomForNestedCalls() async throws {
         try await ensemble.with(configuration) { client in
             let (jobs, holders, isFull) = (try client.batchClaim("/jobs"), Recorder<Session>(), Promise<Void>())

@@ -91,6 +91,15 @@ import Testing
         #expect((50...WatchTable.essentialReserve / 1_000).contains(harness.admitted.count - 1))
     }
 
+    @Test func nestedCallsDoNotTakeTheWholeWindow() {
+        var harness = Harness()
+        for call in 0..<64 { harness.request(call, bytes: 10, depth: 1) }
+        harness.request(1_000, bytes: 10)
+        for call in 64..<100 { harness.request(call, bytes: 10, depth: 1) }
+        for call in 0..<2 { harness.remove(call) }
+        #expect(harness.admitted.suffix(2).sorted() == [64, 1_000])
+    }
+
     @Test func deepenedCallUsesTheReserve() throws {
         var harness = Harness()
         harness.request(0, bytes: 15_000)

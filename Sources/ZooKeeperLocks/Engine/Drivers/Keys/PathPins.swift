@@ -35,7 +35,10 @@ final class PathPins: Sendable {
         session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
             [self] result in
             if case .failure(let failure) = result, !failure.outcomeIsUnknown {
-                if failure.code == .tooManyEphemeralNodes { return completion(.failure(failure)) }
+                if failure.code == .tooManyEphemeralNodes {
+                    let cause = "other clients keep deleting the paths, so each one needs a second, temporary znode; "
+                    return completion(.failure(RequestFailure(failure.code, detail: cause + failure.detail)))
+                }
                 guard failure.code == .noNode, attempt < Self.maximumAttempts else { return completion(.success(())) }
                 return pin(path, attempt: attempt + 1, completion: completion)
             }
