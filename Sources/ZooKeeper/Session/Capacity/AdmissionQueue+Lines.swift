@@ -59,7 +59,7 @@ extension AdmissionQueue {
             var passedLanes = 0
             while let (lane, key, ticket) = earliestCall(at: level, excluding: passedLanes) {
                 if lane == .tries {
-                    guard fits(ticket, otherBytes: otherBytes) else { return remove(key).map { ($0, .noRoom) } }
+                    guard fits(ticket, otherBytes: otherBytes) else { return reject(key).map { ($0, .noRoom) } }
                     return admit(key).map { ($0, .admitted) }
                 }
                 if deferIfCrowded(key, ticket, otherBytes: otherBytes) {

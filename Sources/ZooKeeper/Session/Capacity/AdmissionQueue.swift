@@ -171,6 +171,13 @@ struct AdmissionQueue<Waiter> {
         return waiter
     }
 
+    /// Removes a queued call that is not deferred, and returns its waiter.
+    mutating func reject(_ key: UInt64) -> Waiter? {
+        guard let ticket = tickets.remove(key) else { return nil }
+        dequeue(ticket, wasDeferred: false)
+        return ticket.waiter
+    }
+
     private mutating func dequeue(_ ticket: Ticket, wasDeferred: Bool) {
         queuedCount -= 1
         if wasDeferred {
@@ -192,11 +199,15 @@ struct AdmissionQueue<Waiter> {
     ///
     /// - Parameter isWaiting: Whether the call now waits for other contenders.
     mutating func settle(_ id: AdmissionTicket, isWaiting: Bool, _ conditions: Conditions) {
-        guard var ticket = tickets[id.key], ticket.waiter == nil else { return }
+        guard let ticket = tickets[id.key], ticket.stage == .entering || ticket.stage == .waiting && !isWaiting else {
+            return
+        }
+        tickets.change(id.key) { $0.stage = isWaiting ? .waiting : .settled }
+        endStage(of: ticket, isWaiting: isWaiting, conditions)
+    }
+
+    private mutating func endStage(of ticket: Ticket, isWaiting: Bool, _ conditions: Conditions) {
         let previous = ticket.stage
-        guard previous == .entering || previous == .waiting && !isWaiting else { return }
-        ticket.stage = isWaiting ? .waiting : .settled
-        tickets[id.key] = ticket
         if previous == .entering {
             enteringWeights[ticket.level] -= ticket.demand.weight
             window.end(
@@ -232,16 +243,12 @@ struct AdmissionQueue<Waiter> {
     ///
     /// - Returns: The waiter of a call that had not been admitted.
     mutating func remove(_ id: AdmissionTicket, _ conditions: Conditions) -> Waiter? {
-        settle(id, isWaiting: false, conditions)
-        return remove(id.key)
-    }
-
-    mutating func remove(_ key: UInt64) -> Waiter? {
-        guard let ticket = tickets.remove(key) else { return nil }
+        guard let ticket = tickets.remove(id.key) else { return nil }
         guard ticket.waiter == nil else {
             dequeue(ticket, wasDeferred: ticket.stage == .deferred)
             return ticket.waiter
         }
+        endStage(of: ticket, isWaiting: false, conditions)
         reservedBytes -= ticket.demand.bytes
         admittedCounts[ticket.level] -= 1
         return nil

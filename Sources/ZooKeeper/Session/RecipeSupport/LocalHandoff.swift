@@ -47,7 +47,9 @@ package final class LocalHandoff: Sendable {
 
     /// Removes the znode's listener, and returns a function that calls it; `nil` if there is no listener.
     package func takeAnnouncement(of node: String) -> (@Sendable () -> Void)? {
-        guard let listener = state.withLock({ $0.listeners.removeValue(forKey: node) }) else { return nil }
+        // Most releases have no listener, and removing a key from an empty dictionary would still hash it.
+        let listener = state.withLock { $0.listeners.isEmpty ? nil : $0.listeners.removeValue(forKey: node) }
+        guard let listener else { return nil }
         return { listener.handler(node) }
     }
 }

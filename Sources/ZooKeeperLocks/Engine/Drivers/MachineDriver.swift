@@ -229,9 +229,12 @@ extension MachineDriver {
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
-        let delay = reason == .timedOut ? admissionDelay : nil
-        finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
-        withCore(\.contender)?.resumeReleaseWaiters()
+        let (contender, hasFinishedWait) = withCore { ($0.contender, $0.hasFinishedWait) }
+        if !hasFinishedWait {
+            let delay = reason == .timedOut ? admissionDelay : nil
+            finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
+        }
+        contender?.resumeReleaseWaiters()
     }
 
     /// Prepares to pass the lock to a successor in the same session, which then need not wait for the server's response.

@@ -135,7 +135,7 @@ extension MultiLockDriver {
         }
     }
 
-    /// Returns the pins for the next attempt to enter, if the paths have already been created once in vain.
+    /// Returns the pins for the next attempt to enter, if the paths have already been created once without success.
     private func pinsIfPathsVanish(_ entry: Entry) -> PathPins? {
         withCore { core in
             guard core.machine.parentAttempts > 0 else { return nil }

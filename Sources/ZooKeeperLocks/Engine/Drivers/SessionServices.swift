@@ -12,7 +12,8 @@ final class SessionServices: Sendable {
 extension Session {
     var services: SessionServices {
         attachment.withLock { attachment in
-            if let services = attachment as? SessionServices { return services }
+            // A cast from `AnyObject` only compares the classes, whereas one from the optional is a general dynamic cast.
+            if let object: AnyObject = attachment, let services = object as? SessionServices { return services }
             let services = SessionServices()
             attachment = services
             return services

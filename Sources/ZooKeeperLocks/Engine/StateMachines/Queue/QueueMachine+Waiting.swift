@@ -617,10 +617,11 @@ extension QueueMachine {
     }
 
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard let removal = pendingDeletes[name] else { return }
+        guard let index = pendingDeletes.index(forKey: name) else { return }
+        let removal = pendingDeletes.values[index]
         switch result {
         case .success:
-            pendingDeletes[name] = nil
+            pendingDeletes.remove(at: index)
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
             pendingDeletes[name] = nil
