@@ -12,7 +12,9 @@ extension Contender: LeaseHolder {
 
     /// The instant until which the lease's session is guaranteed to be alive.
     var validUntil: ContinuousClock.Instant {
-        guard let grant = state.withLock({ $0.grant }) else { return .now }
+        let (grant, expiredAt) = state.withLock { ($0.grant, $0.expiredAt) }
+        if let expiredAt { return expiredAt.instant }
+        guard let grant else { return .now }
         return grant.session.validUntil(confirmed: configuration.waitsForConfirmedLease)?.instant ?? grant.time.instant
     }
 
@@ -133,6 +135,9 @@ extension Contender: LeaseHolder {
     func requestRelease() -> Bool {
         // Mark the lease as released first, because deleting the znode can take longer than the lease lasts.
         guard markReleased() else { return false }
+        if state.withLock({ $0.holdState.loss != nil }), case let end = Uptime(validUntil), end <= .now {
+            state.withLock { $0.expiredAt = end }
+        }
         driver.release()
         // Defer setting the timer. The release usually completes in the meantime, and then needs no timer.
         session?.scheduleDeferred { [self] in scheduleCleanupTimeout() }

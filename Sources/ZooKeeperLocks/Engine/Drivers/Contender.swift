@@ -54,6 +54,8 @@ final class Contender: Sendable {
         /// Whether callers of `release()` can stop waiting.
         var isReleaseComplete = false
         var releaseMode = ReleaseMode.undecided
+        /// Set if the lock was released after its lease had expired. The session's lease may be extended again.
+        var expiredAt: Uptime?
 
         var grant: Grant? { if case .granted(let grant) = outcome { grant } else { nil } }
     }
