@@ -108,7 +108,7 @@ let package = Package(
         ),
         .target(
             name: "ZooKeeperTestKit",
-            dependencies: ["Locking", "ZooKeeper"] + linuxOnly([.subprocess]),
+            dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks"] + linuxOnly([.subprocess]),
             exclude: needsLinux("RealServers"),
             swiftSettings: settings
         ),

@@ -20,6 +20,9 @@ public struct JSONLine: Sendable {
         add(key, literal: value.map { "\($0.milliseconds)" } ?? "null")
     }
 
+    /// Adds a nested object.
+    public mutating func add(_ key: String, _ value: JSONLine) { add(key, literal: value.text) }
+
     /// Adds an array of objects.
     public mutating func add(_ key: String, _ values: [JSONLine]) {
         add(key, literal: "[" + values.map(\.text).joined(separator: ",") + "]")

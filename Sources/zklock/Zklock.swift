@@ -18,6 +18,7 @@ struct Zklock: ParsableCommand {
               zklock ls /locks
               zklock watch /locks/deploy
               zklock wait --timeout 10m /locks/migration
+              zklock job show /jobs/nightly
               zklock revoke /locks/deploy --reason "hotfix" --wait 30s
               zklock break /locks/deploy --token 4294967312
 
@@ -27,7 +28,8 @@ struct Zklock: ParsableCommand {
         version: "zklock 0.4.0-dev",
         subcommands: [
             RunCommand.self, ElectCommand.self, ListCommand.self, WatchCommand.self, TestCommand.self,
-            WaitCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self, ChangeCommand.self,
+            WaitCommand.self, JobCommand.self, DeadlocksCommand.self, RevokeCommand.self, BreakCommand.self,
+            ChangeCommand.self,
             CreateRootCommand.self, DoctorCommand.self, BenchCommand.self,
         ]
     )
@@ -94,6 +96,8 @@ struct Zklock: ParsableCommand {
 
 /// The exit statuses that zklock sets itself.
 enum ExitStatus: Int32, CaseIterable {
+    /// `--once-per` did not run the command, although its period has not succeeded.
+    case skipped = 122
     /// The lock was lost while the command ran, or before it could be started.
     case lost = 123
     /// The wait for the lock timed out.

@@ -42,7 +42,9 @@ struct ListCommand: AsyncParsableCommand {
         var (queue, search, jobs) = try await ZooKeeperClient.with(try connection.configuration()) {
             try await read($0)
         }
-        if jobs.contains(where: { $0.path == path }) { queue.others.removeAll { $0 == QueueSnapshot.jobRecordName } }
+        if jobs.contains(where: { $0.path == path }) {
+            queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
+        }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
         if !onlyJobs, !isUndetermined { show(queue, search.locks) }
         if !jobs.isEmpty {
@@ -51,6 +53,9 @@ struct ListCommand: AsyncParsableCommand {
                 json
                     ? jobs.map { JobText.line($0).text + "\n" }.joined()
                     : (followsTable ? "\n" : "") + JobText.table(jobs))
+            for job in jobs where !json {
+                if let pause = job.pause { Zklock.printMessage("\(job.path) was \(JobText.describe(pause))") }
+            }
         }
         if isUndetermined {
             throw ZklockError(

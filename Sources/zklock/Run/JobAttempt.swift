@@ -3,19 +3,9 @@ import ZooKeeperLocks
 
 /// An attempt to run the command of `zklock run --once-per`, whose start is in the job's record.
 struct JobAttempt: Sendable {
-    private let ledger: JobLedger
-    private let attempt: JobLedger.Attempt
+    fileprivate let ledger: JobLedger
+    fileprivate let attempt: JobLedger.Attempt
     let lease: Lease
-
-    /// Records the start of an attempt, or returns `nil` if the current period needs no further run.
-    init?(_ plan: RunPlan, every period: Duration, _ client: ZooKeeperClient, holding lease: Lease) async throws {
-        let ledger = try plan.ledger(client)
-        guard let attempt = try await ledger.beginCurrentPeriod(of: .every(period), holding: lease) else { return nil }
-        (self.ledger, self.attempt, self.lease) = (ledger, attempt, lease)
-    }
-
-    /// The start of the period, in seconds since 1970.
-    var periodStart: Int64 { attempt.scheduled / 1000 }
 
     /// Records the outcome, and returns the error if that is not possible.
     ///
@@ -31,17 +21,30 @@ struct JobAttempt: Sendable {
 }
 
 extension RunPlan {
-    /// Returns whether the job's record shows that the current `--once-per` period needs no further run.
-    func isPeriodComplete(_ client: ZooKeeperClient, reporter: StatusReporter) async -> Bool {
-        guard let period else { return false }
-        // Ignore errors here. The record is read again under the lock, which reports them.
-        let isComplete = try? await client.isCurrentPeriodComplete(ofJobAt: path, on: .every(period)) {
-            reporter.error("\(path): \($0)")
-        }
-        return isComplete ?? false
+    /// Returns why the command must not run in its `--once-per` period, if that is known without the lock.
+    func skip(_ client: ZooKeeperClient) async -> ExternalPeriod.Skip? {
+        guard let period else { return nil }
+        // Ignore errors here. The job is read again under the lock, which reports them.
+        return try? await ledger(client).skip(for: period)
     }
 
-    fileprivate func ledger(_ client: ZooKeeperClient) throws(ZooKeeperError) -> JobLedger {
+    /// Records the start of an attempt unless the period must be skipped, and returns the event that reports the result.
+    func beginAttempt(for period: ExternalPeriod, _ client: ZooKeeperClient, holding lease: Lease) async
+        -> LockedRun.Event
+    {
+        do {
+            let ledger = try ledger(client)
+            return switch try await ledger.begin(period, holding: lease) {
+            case .began(let attempt):
+                .attemptBegan(.success(JobAttempt(ledger: ledger, attempt: attempt, lease: lease)), lease)
+            case .skipped(let skip): .periodSkipped(skip)
+            }
+        } catch {
+            return .attemptBegan(.failure(error), lease)
+        }
+    }
+
+    private func ledger(_ client: ZooKeeperClient) throws(ZooKeeperError) -> JobLedger {
         try JobLedger(path, client: client, label: label, acl: acl)
     }
 }

@@ -8,23 +8,28 @@ extension LockedRun {
     private static let shortRecordTimeout = Duration.seconds(2)
 
     /// Records the start of an attempt in a separate task, so that signals are still handled during an outage.
-    mutating func beginAttempt(every period: Duration, _ client: ZooKeeperClient, holding lease: Lease) {
+    mutating func beginAttempt(for period: ExternalPeriod, _ client: ZooKeeperClient, holding lease: Lease) {
         isBeginningAttempt = true
         waiter = Task { [plan, continuation] in
-            do {
-                let attempt = try await JobAttempt(plan, every: period, client, holding: lease)
-                continuation.yield(attempt.map { .attemptBegan(.success($0), lease) } ?? .periodComplete)
-            } catch {
-                continuation.yield(.attemptBegan(.failure(error), lease))
-            }
+            continuation.yield(await plan.beginAttempt(for: period, client, holding: lease))
         }
     }
 
-    /// Ends the run without a message, because cron emails any output.
-    func skipPeriod() -> RunOutcome {
+    /// Ends the run without starting the command.
+    func skipPeriod(_ skip: ExternalPeriod.Skip) -> RunOutcome {
         if let interruption { return RunOutcome(signal: interruption) }
-        reporter.detail("\(plan.path): the current period is complete, so the command was not started")
-        return .exit(0)
+        let reason: String
+        switch skip {
+        case .complete:
+            // Print nothing by default, because cron emails any output.
+            reporter.detail("\(plan.path): the current period is complete, so the command was not started")
+            return .exit(plan.skipExitCode ?? 0)
+        case .paused(let pause): reason = "the job was \(JobText.describe(pause)); to end that, use zklock job resume"
+        case .overtaken(let start, let warning):
+            reason = warning ?? "its period did not succeed, but the period of \(start.timestamp) has already begun"
+        }
+        reporter.error("\(plan.path): the command was not started: \(reason)")
+        return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
     }
 
     mutating func handleAttempt(_ result: Result<JobAttempt, any Error>, _ lease: Lease) async -> RunOutcome? {

@@ -19,7 +19,7 @@ extension LockedRun {
         // A termination signal arrived before the grant, so do not start the command.
         if let interruption { return RunOutcome(signal: interruption) }
         if let period = plan.period, let client {
-            beginAttempt(every: period, client, holding: lease)
+            beginAttempt(for: period, client, holding: lease)
         } else {
             await startCommand(lease)
         }
@@ -49,7 +49,8 @@ extension LockedRun {
                 takesTerminal: isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1,
                 stopSignal: plan.stopSignal.number, waitsForAll: plan.waitsForAll,
                 // Without these options, zklock exits with the command anyway and does not need the reports.
-                reportsTerminalSignals: plan.isElection || plan.holdFor != nil, periodStart: attempt?.periodStart,
+                reportsTerminalSignals: plan.isElection || plan.holdFor != nil,
+                periodStart: plan.period.map { $0.times.lowerBound / 1000 },
                 otherNodes: lease.nodes.dropFirst().map(\.string)),
             with: lease, every: timeout / 40)
     }

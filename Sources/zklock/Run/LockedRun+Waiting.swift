@@ -28,15 +28,13 @@ extension LockedRun {
 
     /// Connects and acquires the lock in a separate task, which a signal can cancel.
     mutating func wait() {
-        waiter = Task { [plan, continuation, client, lease, waitStart, reporter] in
+        waiter = Task { [plan, continuation, client, lease, waitStart] in
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
                 let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
                 continuation.yield(.connected(client))
-                if await plan.isPeriodComplete(client, reporter: reporter) {
-                    return _ = continuation.yield(.periodComplete)
-                }
+                if let skip = await plan.skip(client) { return _ = continuation.yield(.periodSkipped(skip)) }
                 for path in plan.paths { await plan.warnIfOpen(path, client) }
                 var plan = plan
                 let tries = try await NestedLock.check(plan, client) ? Self.nestedAttempts : 0

@@ -31,8 +31,8 @@ struct LockedRun {
         case holdForElapsed
         /// The command has run for as long as `--max-hold` allows.
         case maxHoldElapsed
-        /// The current `--once-per` period needs no further run.
-        case periodComplete
+        /// The command must not run in its `--once-per` period.
+        case periodSkipped(ExternalPeriod.Skip)
         /// The start of an attempt for the current period was recorded, or could not be.
         case attemptBegan(Result<JobAttempt, any Error>, Lease)
         /// The outcome of the attempt was recorded, unless there is an error.
@@ -146,7 +146,7 @@ struct LockedRun {
         case .fallbackKill: if loss != nil || hasReachedMaxHold { (usedFallbackKill, isStopping) = (true, true) }
         case .holdForElapsed: return pendingOutcome
         case .maxHoldElapsed: handleMaxHold()
-        case .periodComplete: return skipPeriod()
+        case .periodSkipped(let skip): return skipPeriod(skip)
         case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
         case .attemptFinished: break
         }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FoundationEssentials
 import ToolArguments
 import ZooKeeper
 import ZooKeeperLocks
@@ -27,10 +28,11 @@ struct RunCommand: ParsableCommand {
             lock stays held until the command exits, however long that takes. Use --signal to send a different signal \
             on both revocation and loss.
 
-            With --once-per, zklock exits with 0 without running the command if the command has already succeeded in \
-            the current period, on any machine. Periods are counted from the Unix epoch, so 1d starts at midnight UTC. \
-            If the command fails, the next invocation runs it again. The command receives the start of the period in \
-            ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock ls` shows the last run.
+            With --once-per, zklock exits with 0 without running the command if the command has already succeeded, on \
+            any machine, in the period in which zklock was invoked. The periods day, week (from Monday) and month \
+            follow the local calendar. A duration is counted from the Unix epoch, so 1d starts at midnight UTC. If the \
+            command fails, the next invocation runs it again. The command receives the start of the period in \
+            ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows and pauses the job.
 
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
@@ -41,14 +43,15 @@ struct RunCommand: ParsableCommand {
 
             Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
             acquired in time; 123 if the lock was lost while the command was running or before it could start, or if \
-            --max-hold stopped the command; 125 if zklock itself failed; 126 if the command cannot be run; 127 if it \
-            is not found; 64 for a usage error.
+            --max-hold stopped the command; 122 if --once-per skipped a period that has not succeeded, because the job \
+            is paused or a later period has begun; 125 if zklock itself failed; 126 if the command cannot be run; 127 \
+            if it is not found; 64 for a usage error.
 
             Examples:
               zklock run /locks/backup -- ./backup.sh /srv
               zklock run --try --conflict-exit-code 0 /locks/nightly -- ./report.sh
               zklock run --timeout 5m --label "deploy $USER" /locks/deploy -- make deploy
-              zklock run --once-per 1d --max-hold 2h /jobs/report -- ./report.sh
+              zklock run --once-per day --time-zone Europe/Berlin --max-hold 2h /jobs/report -- ./report.sh
               zklock run --also /locks/cache /locks/database -- ./migrate.sh
               zklock run --shared /locks/data -- ./read.sh
               zklock run --permits 3 /locks/encoders -- ./encode.sh
@@ -90,10 +93,21 @@ struct RunCommand: ParsableCommand {
 
     @Option(
         help: .init(
-            "Skip the command if it has already succeeded in the current period of this length.",
-            valueName: "duration"),
-        transform: Duration.init(argument:))
-    var oncePer: Duration?
+            "Skip the command if it has already succeeded in the current day, week, month or period of this duration.",
+            valueName: "period"),
+        completion: .list(["day", "week", "month"]), transform: RunInterval.init(argument:))
+    var oncePer: RunInterval?
+
+    @Option(
+        help: .init("The time zone for --once-per day, week or month (default: this machine's).", valueName: "name"),
+        transform: SystemTimeZone.validated)
+    var timeZone: String?
+
+    @Option(
+        help: .init(
+            "The exit status if --once-per skips the command (default: 0 if the period has succeeded, otherwise 122).",
+            valueName: "number"))
+    var skipExitCode: Int32?
 
     @Option(
         help: .init(
@@ -149,6 +163,7 @@ struct RunCommand: ParsableCommand {
             }
         }
         try validateTimes()
+        try validatePeriod()
         try validateOtherLocks()
         try options.validate(with: connection)
     }
@@ -161,10 +176,25 @@ struct RunCommand: ParsableCommand {
                     "--hold-for must be at most --max-hold (\(maxHold.brief)), but is \(holdFor.brief)")
             }
         }
-        guard let oncePer else { return }
-        guard oncePer > .zero, oncePer.components.attoseconds == 0 else {
-            throw ValidationError(
-                "--once-per must be a whole number of seconds and at least 1s, but is \(oncePer.brief)")
+    }
+
+    private func validatePeriod() throws {
+        if let skipExitCode, !(0...255).contains(skipExitCode) {
+            throw ValidationError("--skip-exit-code must be from 0 to 255, but is \(skipExitCode)")
+        }
+        guard let oncePer else {
+            guard timeZone != nil || skipExitCode != nil else { return }
+            throw ValidationError("\(timeZone == nil ? "--skip-exit-code" : "--time-zone") needs --once-per")
+        }
+        if case .fixed(let length) = oncePer {
+            guard length > .zero, length.components.attoseconds == 0 else {
+                throw ValidationError(
+                    "--once-per must be a whole number of seconds and at least 1s, but is \(length.brief)")
+            }
+            guard timeZone == nil else {
+                throw ValidationError(
+                    "a duration is counted in UTC: with --time-zone, use --once-per day, week or month")
+            }
         }
         guard !shared, permits == nil else {
             throw ValidationError("--once-per needs an exclusive lock: remove \(shared ? "--shared" : "--permits")")
@@ -197,7 +227,8 @@ struct RunCommand: ParsableCommand {
         plan.conflictExitCode = conflictExitCode
         plan.holdFor = holdFor
         plan.maxHold = maxHold
-        plan.period = oncePer
+        plan.period = oncePer?.period(containing: Int(Date().timeIntervalSince1970), in: timeZone)
+        plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)
     }

@@ -35,8 +35,10 @@ struct RunPlan: Sendable {
     var holdFor: Duration?
     /// The maximum time for which the command may run.
     var maxHold: Duration?
-    /// The length of the periods in which the command succeeds at most once.
-    var period: Duration?
+    /// The period in which zklock was invoked, and in which the command succeeds at most once.
+    var period: ExternalPeriod?
+    /// The exit status if the command is skipped, or `nil` for one that depends on the reason.
+    var skipExitCode: Int32?
     var reporter: StatusReporter
     /// The name of the program to run, for use in messages.
     var program: String

@@ -30,6 +30,8 @@ struct OneShotCommand {
         case once
         /// Invalidates the stored result so that the next caller recomputes it.
         case invalidate
+        /// Runs a `SharedJob`. The text is its failing remainder.
+        case job
     }
 
     private let servers: String
@@ -114,6 +116,13 @@ struct OneShotCommand {
         case .invalidate:
             try await client.runOnce(path).invalidate()
             await report("done")
+        case .job:
+            #if !WITHOUT_SCHEDULED_JOBS
+            let instance = Task { try await SharedJob(path: path, failingRemainder: Int(text) ?? 0).run(client) }
+            await report("running")
+            instance.cancel()
+            try await instance.value
+            #endif
         }
     }
 }

@@ -95,7 +95,7 @@ import ZooKeeperTestKit
     func nestedJobRecordsItsOutcomeInTheBackground() async throws {
         let (began, mayEnd) = (Promise<Void>(), Promise<Void>())
         let path = try NodePath("/job")
-        try await expectPromptEnd(leaving: path, contenders: 1) { client in
+        try await expectPromptEnd(leaving: path, contenders: JobStore.nodeNames.count) { client in
             try await client.schedule(path, every: .seconds(1_000_000), options: .init(makesUpMissedPeriod: true))
                 .run { _, _ in
                     began.resolve(())

@@ -1,15 +1,19 @@
+import ZooKeeper
+
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
 #else
 public import Foundation
 #endif
 
-/// The wall clock that drives a ``ScheduledJob``. Implement this protocol to control time in a test.
+/// The wall clock that drives a ``ScheduledJob``. Tests can use `ManualJobClock` from `ZooKeeperTestKit`.
 public protocol JobClock: Sendable {
     /// The current time.
     var now: Date { get }
 
     /// Returns when ``now`` has reached `date`, and throws if the calling task is cancelled first.
+    ///
+    /// A clock that can be set back should also return then, so that the job calculates its next period again.
     func sleep(until date: Date) async throws
 }
 
@@ -17,7 +21,57 @@ struct SystemJobClock: JobClock {
     var now: Date { Date() }
 
     func sleep(until date: Date) async throws {
+        var monitor = ClockMonitor(nil)
         // Timers do not follow adjustments of the wall clock, so read it again at least every ten seconds.
-        while now < date { try await Task.sleep(for: .seconds(max(0.001, min(10, date.timeIntervalSinceNow)))) }
+        while now < date, monitor.read().correction == 0 {
+            try await Task.sleep(for: .seconds(max(0.001, min(10, date.timeIntervalSinceNow))))
+        }
+    }
+}
+
+/// Reads a job's clock, and detects when it has been corrected.
+struct ClockMonitor {
+    private let clock: (any JobClock)?
+    private var last: (time: Int64, instant: ContinuousClock.Instant)
+
+    /// - Parameter clock: The clock, or `nil` for the system's.
+    init(_ clock: (any JobClock)?) {
+        self.clock = clock
+        last = ((clock?.now ?? Date()).milliseconds, .now)
+    }
+
+    /// Returns the time, and by how many milliseconds the clock was set forwards since the previous call.
+    mutating func read() -> (now: Int64, correction: Int64) {
+        let previous = last
+        self = ClockMonitor(clock)
+        let change = last.time - previous.time
+        // Another clock may run at any speed, so only a step back is certainly a correction.
+        guard clock == nil else { return (last.time, min(0, change)) }
+        let correction = change - (last.instant - previous.instant).milliseconds
+        return (last.time, abs(correction) > 1000 ? correction : 0)
+    }
+}
+
+extension Lease {
+    /// Limits the hold as ``HeldResource/limitHold(to:)`` does, but by a job's clock. Cancel the task on release.
+    ///
+    /// The task polls the clock, because a manual clock takes a sleeping task for an idle instance and moves on.
+    func limitHold(to limit: Duration, on clock: any JobClock) -> Task<Void, any Error> {
+        let limit = limit.bounded
+        let (end, tenth) = (clock.now.milliseconds + limit.milliseconds, limit / 10)
+        return Task.detached { [contender] in
+            func wait(until time: Int64) async throws {
+                while clock.now.milliseconds < time { try await Task.sleep(for: .milliseconds(50)) }
+            }
+            try await wait(until: end - tenth.milliseconds)
+            contender.notify(.holdEnds(.now + tenth))
+            try await wait(until: end)
+            contender.endEarly(.heldTooLong)
+            let endOfGrace = clock.now.milliseconds + tenth.milliseconds
+            // The body needs real time to stop, however fast the clock runs.
+            try await Task.sleep(for: min(tenth, Contender.stopGracePeriod))
+            try await wait(until: endOfGrace)
+            contender.forceRelease(after: limit)
+        }
     }
 }

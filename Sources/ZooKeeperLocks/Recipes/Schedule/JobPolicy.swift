@@ -1,27 +1,153 @@
-/// Decides whether one instance of a scheduled job should attempt a period.
+import ZooKeeper
+
+/// Decides what one instance of a scheduled job does next. Times are milliseconds since 1970 on the job's clock.
 struct JobPolicy: Sendable {
     enum Decision: Equatable {
-        case run
-        /// The attempt with this number has failed, so wait for the retry delay first.
-        case delayRetry(after: Int)
-        /// The period is complete, has no attempts left, was missed, or has been overtaken by a later one.
-        case skip
+        /// Run the period. An instance that does not hold the lock acquires it, and decides again.
+        case run(JobPeriod)
+        /// Like `run`, for a period that the request chooses.
+        case serve(JobRequest)
+        /// Wait until this time, or until the control znode changes. `nil` if the schedule has no more dates.
+        case wait(until: Int64?)
     }
 
-    /// When this instance started, in milliseconds since 1970.
-    var startTime: Int64
-    var maximumAttempts: Int
-    var makesUpMissedPeriod: Bool
-    /// The latest failed attempt for which this instance has already waited.
-    var awaitedFailure: (period: Int64, attempt: Int)?
+    /// The most periods that are counted after a gap, which limits the search through the schedule.
+    static let maximumCountedPeriods = 1000
 
-    func decision(for period: Int64, given record: JobRecord?) -> Decision {
-        guard record?.allowsAttempt(for: period, maximumAttempts: maximumAttempts) ?? true else { return .skip }
-        guard let record, record.scheduled == period else {
-            return period >= startTime || makesUpMissedPeriod ? .run : .skip
+    private let schedule: JobSchedule
+    private let options: ScheduledJob.Options
+    /// When this instance started or saw the job resumed, or `nil` while the job is paused.
+    private var activeSince: Int64?
+    /// When this instance may retry the latest failed attempt.
+    private var retry: (holder: String, time: Int64)?
+    /// A period that needs no further attempt, even if the job's record is deleted.
+    private var finishedPeriod: Int64?
+    /// Until this time, the instance's clock is known to be wrong.
+    private var wrongUntil: Int64?
+    /// The latest attempt that was found without an outcome while this instance held the lock.
+    private var interruptedHolder: String?
+    /// Every period that starts up to this time has been attempted or reported.
+    private var accountedThrough: Int64?
+    private var reportedPeriod: Int64?
+    private var notices: [JobNotice] = []
+
+    init(_ schedule: JobSchedule, options: ScheduledJob.Options, startingAt now: Int64) {
+        (self.schedule, self.options, activeSince) = (schedule, options, now)
+    }
+
+    /// Returns what has to be reported since the previous call.
+    mutating func takeNotices() -> [JobNotice] {
+        defer { notices = [] }
+        return notices
+    }
+
+    /// - Parameters:
+    ///   - since: The start of the schedule; see ``JobTimetable/since``.
+    ///   - holdsLock: Whether the instance held the job's lock when it read `record`.
+    mutating func decide(
+        at now: Int64, record: JobRecord?, control: JobControlRecord?, since: Int64?, holdsLock: Bool
+    ) -> Decision {
+        let period = schedule.period(containing: now)
+        accountForPeriods(before: period, at: now, record: record, control: control, since: since)
+        if let pause = control?.pause {
+            if activeSince != nil { notices.append(.paused(pause)) }
+            activeSince = nil
+        } else if activeSince == nil {
+            notices.append(.resumed)
+            activeSince = now
+        }
+        if holdsLock, let record, record.outcome == .running, interruptedHolder != record.holder {
+            interruptedHolder = record.holder
+            notices.append(.interrupted(record, isLast: record.countedAttempts >= options.maximumAttempts))
+        }
+        if let wrongUntil, now < wrongUntil { return .wait(until: wrongUntil) }
+        if let request = control?.request { return .serve(request) }
+        guard let period else { return .wait(until: schedule.next(after: now)) }
+        return decide(period, at: now, record: record, since: since)
+    }
+
+    private mutating func decide(_ period: JobPeriod, at now: Int64, record: JobRecord?, since: Int64?) -> Decision {
+        let previous = record?.scheduled == period.start ? record : nil
+        // Only the lock shows whether the attempt is still running.
+        if let previous, previous.outcome == .running, interruptedHolder != previous.holder { return .run(period) }
+        if let record, !record.allowsAttempt(for: period.start, maximumAttempts: options.maximumAttempts) {
+            if previous != nil { finishedPeriod = period.start }
+            if let warning = record.warning(ifAheadOf: period) { report(.recordIsAhead(warning), for: period) }
+            return .wait(until: period.end)
+        }
+        guard finishedPeriod != period.start else { return .wait(until: period.end) }
+        let isStarted = previous != nil
+        guard let activeSince else { return skip(period, .paused, isStarted: isStarted) }
+        if !isStarted, period.start < activeSince {
+            guard period.start >= since ?? .min else { return .wait(until: period.end) }
+            guard options.makesUpMissedPeriod else { return skip(period, .missed, isStarted: false) }
+        }
+        if let limit = options.maximumLateness, .milliseconds(now - period.start) > limit {
+            return skip(period, .late, isStarted: isStarted)
         }
         // After a crash, the session timeout has already provided a delay.
-        let hasWaited = awaitedFailure.map { $0 == (period, record.attempt) } ?? false
-        return record.outcome == .failed && !hasWaited ? .delayRetry(after: record.attempt) : .run
+        guard let previous, previous.outcome == .failed, previous.isCancelled != true else { return .run(period) }
+        if retry?.holder != previous.holder {
+            // The other instance's clock may differ, so use its time only for a failure that this one has not seen.
+            let end = previous.started + (previous.duration ?? 0)
+            let delay = delay(in: period, afterFailures: previous.countedAttempts)
+            retry = (previous.holder, (end < activeSince ? end : now) + delay)
+        }
+        guard let time = retry?.time, now < time else { return .run(period) }
+        return .wait(until: min(time, period.end ?? .max))
+    }
+
+    /// Delays this instance's retry of its own attempt, so that another instance goes first.
+    mutating func recordFailure(of attempt: JobRecord, in period: JobPeriod, at now: Int64) {
+        let delays = [attempt.countedAttempts, 1].map { delay(in: period, afterFailures: $0) }
+        retry = (attempt.holder, delays.reduce(now, +))
+    }
+
+    /// Stops this instance from making attempts until its clock is corrected or its next period starts.
+    mutating func recordWrongClock(at now: Int64) { wrongUntil = schedule.next(after: now) ?? now + 3_600_000 }
+
+    /// Converts the times that were read from the clock before it was set forwards by `correction`.
+    mutating func correctClock(by correction: Int64) {
+        guard correction != 0 else { return }
+        activeSince? += correction
+        retry?.time += correction
+        (finishedPeriod, wrongUntil) = (nil, nil)
+    }
+
+    private func delay(in period: JobPeriod, afterFailures count: Int) -> Int64 {
+        let limit = min(
+            options.maximumRetryDelay ?? options.retryDelay, period.length.map { $0 / 10 } ?? .seconds(86_400))
+        return min(limit, min(limit, options.retryDelay) * (1 << max(0, min(count - 1, 30)))).milliseconds
+    }
+
+    // MARK: Skipped periods
+
+    private mutating func skip(_ period: JobPeriod, _ reason: JobNotice.SkipReason, isStarted: Bool) -> Decision {
+        if isStarted || accountedThrough ?? .min < period.start {
+            report(.skipped(from: period.start, count: 1, reason), for: period)
+            accountedThrough = max(accountedThrough ?? .min, period.start)
+        }
+        return .wait(until: period.end)
+    }
+
+    private mutating func report(_ notice: JobNotice, for period: JobPeriod) {
+        if reportedPeriod != period.start { notices.append(notice) }
+        reportedPeriod = period.start
+    }
+
+    /// Reports the periods that have ended without an attempt.
+    private mutating func accountForPeriods(
+        before period: JobPeriod?, at now: Int64, record: JobRecord?, control: JobControlRecord?, since: Int64?
+    ) {
+        // Earlier instances have accounted for the periods before the one that they last published.
+        let published = control?.timetable.map { ($0.next ?? .max) - 1 }
+        let known = min(now, accountedThrough ?? published ?? record?.scheduled ?? now)
+        accountedThrough = max(known, period.map { $0.start - 1 } ?? known)
+        guard let period, case let start = max(known, record?.scheduled ?? .min, since ?? .min),
+            start < period.start - 1, let first = schedule.next(after: start), first < period.start
+        else { return }
+        let count = sequence(first: first) { [schedule] in schedule.next(after: $0) }
+            .lazy.prefix(Self.maximumCountedPeriods).prefix { $0 < period.start }.count { _ in true }
+        notices.append(.skipped(from: first, count: count, activeSince == nil ? .paused : .missed))
     }
 }

@@ -7,151 +7,206 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// Runs one instance of a scheduled job: waits for each period, takes the lock, and acts on the ``JobPolicy``.
-struct JobRunner: Sendable {
+/// Runs one instance of a scheduled job: reads the job's znodes, and waits or makes an attempt as ``JobPolicy`` decides.
+struct JobRunner {
     typealias Body = (Date, Lease) async throws -> Void
 
-    /// What the instance does next.
-    private enum Next: Sendable {
-        case waitForNextPeriod(after: Int64)
-        /// Waits for `delays` retry delays after a failed attempt.
-        case retry(JobPeriod, failedAttempt: Int, delays: Int)
-        case checkAgain
-        case attempt(JobPeriod)
-    }
+    /// How often an instance that cannot set a watch reads the control znode, in milliseconds.
+    private static let pollingInterval: Int64 = 10_000
 
     private let job: ScheduledJob
     private let origin: (file: String, line: Int)
-    private let clock: any JobClock
-    private let metrics: JobMetrics
+    /// Whether the instance stays available for requested runs after the schedule's last period.
+    private let outlivesSchedule: Bool
+    private let reporter: JobReporter
+    private var clock: ClockMonitor
+    private var policy: JobPolicy
+    private var timetables: TimetablePolicy
 
-    init(_ job: ScheduledJob, origin: (file: String, line: Int)) {
-        (self.job, self.origin) = (job, origin)
-        clock = job.options.clock ?? SystemJobClock()
-        metrics = JobMetrics(job.path, client: job.client)
+    init(_ job: ScheduledJob, origin: (file: String, line: Int), outlivesSchedule: Bool) {
+        (self.job, self.origin, self.outlivesSchedule) = (job, origin, outlivesSchedule)
+        (reporter, clock) = (JobReporter(job), ClockMonitor(job.options.clock))
+        policy = JobPolicy(job.schedule, options: job.options, startingAt: clock.read().now)
+        timetables = TimetablePolicy(job.schedule)
     }
 
-    private var now: Int64 { clock.now.milliseconds }
+    private var store: JobStore { job.ledger.store }
     private var isStopping: Bool { Task.isCancelled || job.client.isShuttingDown || ServiceShutdown.hasBegun }
 
-    func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
-        var policy = JobPolicy(
-            startTime: now, maximumAttempts: job.options.maximumAttempts,
-            makesUpMissedPeriod: job.options.makesUpMissedPeriod)
+    mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         while !isStopping {
-            let next: Next
             do {
-                next = try await pass(policy, isolation: isolation, body)
+                guard try await pass(isolation: isolation, body) else { return }
             } catch LockError.lost(_, let reason, _) {
-                log(.warning, "a scheduled job lost its lock (\(reason))")
-                continue
+                reporter.log(.warning, "a scheduled job lost its lock (\(reason))")
             } catch let error as LockError where error.isTimeout {
-                log(
+                reporter.log(
                     .warning,
                     "the outcome of a scheduled job could not be recorded in time, so the period may run again")
-                continue
             } catch  where isStopping && error.isCancellation {
                 return
             } catch LockError.session(let error) where error.code == .closed && isStopping {
                 return
             }
-            switch next {
-            case .checkAgain, .attempt: break
-            case .waitForNextPeriod(let time):
-                guard let start = job.schedule.next(after: time) else { return }
-                await sleep(until: start)
-            case .retry(let period, let attempt, let delays):
-                let delay = min(job.options.retryDelay, period.length.map { $0 / 10 } ?? .seconds(86_400)) * delays
-                await sleep(until: min(now + delay.milliseconds, period.end ?? .max))
-                policy.awaitedFailure = (period.start, attempt)
-            }
         }
     }
 
-    /// Makes one attempt for the current period, unless the policy rules it out.
-    private func pass(_ policy: JobPolicy, isolation: isolated (any Actor)?, _ body: Body) async throws -> Next {
+    /// Makes one attempt or waits once, and returns `false` if the instance has nothing more to do.
+    private mutating func pass(isolation: isolated (any Actor)?, _ body: Body) async throws -> Bool {
         // Most instances find the period complete, and need no lock to see that. An outdated record can only lead to an
         // unnecessary wait for the lock, or to a retry being left to the other instances.
-        let next = decide(policy, try await job.ledger.read(.unlimited))
-        guard case .attempt = next else { return next }
-        return try await job.lock.withLock(isolation: isolation, file: origin.file, line: origin.line) { lease in
-            guard !isStopping else { return .checkAgain }
-            // The wait may have lasted into another period, so decide again.
-            let record = try await job.ledger.read(.whileHeld(lease))
-            let next = decide(policy, record)
-            if let record, record.outcome == .running { reportInterruption(of: record) }
-            guard case .attempt(let period) = next else { return next }
-            return try await attempt(period, after: record, holding: lease, body)
+        let (control, watch, record) = try await read()
+        let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
+        guard try await publish(timetable, in: control) else { return true }
+        guard case .wait(let time) = decision else {
+            try await job.lock.withLock(isolation: isolation, file: origin.file, line: origin.line) { lease in
+                try await attemptIfDue(holding: lease, body)
+            }
+            return true
+        }
+        guard time != nil || outlivesSchedule else { return false }
+        let limit = watch == nil ? now + Self.pollingInterval : .max
+        await sleep(until: min(time ?? now + 86_400_000, limit), orChangeOf: watch)
+        return true
+    }
+
+    private func read() async throws(LockError) -> (Stored<JobControlRecord>, Watch?, JobRecord?) {
+        try await RetryDeadline.unlimited.perform(on: job.path) { () async throws(ZooKeeperError) in
+            var (control, watch): (Stored<JobControlRecord>, Watch?)
+            do throws(ZooKeeperError) {
+                let watched = try await store.watchControl()
+                (control, watch) = (watched.control, watched.watch)
+            } catch {
+                guard error.code == .tooManyWatches else { throw error }
+                (control, watch) = (try await store.read(JobControlRecord.self), nil)
+            }
+            return (control, watch, try await store.read(JobRecord.self).value)
         }
     }
 
-    private func decide(_ policy: JobPolicy, _ record: JobRecord?) -> Next {
-        metrics.report(record)
-        let time = now
-        guard let period = job.schedule.period(containing: time) else { return .waitForNextPeriod(after: time) }
-        if let warning = record?.warning(ifAheadOf: period) { log(.warning, "\(warning)") }
-        return switch policy.decision(for: period.start, given: record) {
-        case .run: .attempt(period)
-        case .delayRetry(let attempt): .retry(period, failedAttempt: attempt, delays: 1)
-        case .skip: .waitForNextPeriod(after: time)
-        }
+    private mutating func decide(_ record: JobRecord?, _ control: JobControlRecord?, holdsLock: Bool) -> (
+        decision: JobPolicy.Decision, timetable: JobTimetable, now: Int64
+    ) {
+        let now = readClock()
+        let timetable = timetables.timetable(at: now, replacing: control?.timetable, record: record)
+        let decision = policy.decide(
+            at: now, record: record, control: control, since: timetable.since, holdsLock: holdsLock)
+        reporter.metrics.report(record, isPaused: control?.pause != nil)
+        if let notice = timetables.compare(control?.timetable, record: record) { reporter.report(notice) }
+        for notice in policy.takeNotices() { reporter.report(notice) }
+        return (decision, timetable, now)
     }
 
-    private func attempt(_ period: JobPeriod, after record: JobRecord?, holding lease: Lease, _ body: Body) async throws
-        -> Next
+    private mutating func readClock() -> Int64 {
+        let (now, correction) = clock.read()
+        policy.correctClock(by: correction)
+        return now
+    }
+
+    /// Publishes the timetable if that is due, and returns whether `control` is still up to date.
+    private mutating func publish(_ timetable: JobTimetable, in control: Stored<JobControlRecord>)
+        async throws(LockError) -> Bool
     {
-        let attempt: JobLedger.Attempt
-        do {
-            attempt = try await job.ledger.begin(
-                period, after: record, at: now, checksClock: job.options.clock == nil, holding: lease)
-        } catch let error as JobLedger.ClockError {
-            log(.error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])
-            return .waitForNextPeriod(after: period.start)
+        guard timetables.needsPublishing(timetable, over: control.value?.timetable) else { return true }
+        var new = control.value ?? JobControlRecord()
+        new.timetable = timetable
+        let isWritten = try await RetryDeadline.unlimited.perform(on: job.path) {
+            [store, job] () async throws(ZooKeeperError) in
+            try await store.replace(control, with: new, acl: job.options.acl)
         }
-        metrics.report(attempt.record)
-        var failure: String?
+        if isWritten { timetables.recordPublished(timetable) }
+        return false
+    }
+
+    /// Decides again, because the wait for the lock may have lasted into another period, and makes the attempt.
+    private mutating func attemptIfDue(holding lease: Lease, _ body: Body) async throws {
+        let limit = job.options.clock.flatMap { clock in
+            job.options.maximumHold.map { lease.limitHold(to: $0, on: clock) }
+        }
+        defer { limit?.cancel() }
+        while !isStopping {
+            let state = try await job.ledger.read(holding: lease)
+            let (decision, _, now) = decide(state.record.value, state.control.value, holdsLock: true)
+            var (period, request, rejection): (JobPeriod, JobRequest?, String?)
+            switch decision {
+            case .wait: return
+            case .run(let due): (period, request, rejection) = (due, nil, nil)
+            case .serve(let pending):
+                request = pending
+                (period, rejection) = job.schedule.period(requestedFor: pending.scheduled, at: now)
+            }
+            let attempt: JobLedger.Attempt?
+            do {
+                attempt = try await job.ledger.begin(
+                    period, request: request, in: state, at: now,
+                    checksClock: job.options.clock == nil && rejection == nil, holding: lease)
+            } catch let error as JobLedger.ClockError {
+                reporter.log(
+                    .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])
+                return policy.recordWrongClock(at: now)
+            }
+            guard let attempt else { continue }
+            if let rejection { return try await job.ledger.finish(attempt, failure: rejection, holding: lease) }
+            return try await run(attempt, in: period, holding: lease, body)
+        }
+    }
+
+    private mutating func run(_ attempt: JobLedger.Attempt, in period: JobPeriod, holding lease: Lease, _ body: Body)
+        async throws
+    {
+        if let request = attempt.record.request {
+            reporter.log(
+                .info, "starting a requested run of a scheduled job",
+                ["zookeeper.job.period": "\(period.start.timestamp)", "zookeeper.job.owner": "\(request.owner)"])
+        } else {
+            reporter.metrics.report(attempt.record, isPaused: false)
+        }
+        var (failure, isCancelled): (String?, Bool) = (nil, false)
         do {
             try lease.checkHeld()
             try await body(Date(milliseconds: period.start), lease)
             // A body may return early because the loss has cancelled it. It may also have released the lease itself.
             try lease.checkHeld()
         } catch {
-            failure = "\(lease.currentLoss().map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
+            let loss = lease.currentLoss()
+            failure = "\(loss.map { LockError.lost(job.path, $0, token: lease.fencingToken) } ?? error)"
+            isCancelled = loss.map { $0 == .clientClosed } ?? isStopping
         }
         // The application's work has ended, so it is not at fault if recording the outcome outlasts the lease.
         _ = lease.currentLoss(.ended)
-        let number = attempt.record.attempt
+        let now = readClock()
         if let failure {
-            let isLast = number >= job.options.maximumAttempts
-            log(
-                isLast ? .error : .warning,
-                isLast ? "a scheduled job failed, and has no attempts left for this period" : "a scheduled job failed",
-                ["zookeeper.job.attempt": "\(number)", "zookeeper.error": "\(failure)"])
+            reporter.reportFailure(failure, of: attempt.record, isCancelled: isCancelled)
+            if attempt.record.request == nil { policy.recordFailure(of: attempt.record, in: period, at: now) }
         }
-        try await job.ledger.finish(attempt, failure: failure, holding: lease)
-        // The next pass reads the record again, which also updates the metrics.
-        return failure == nil ? .checkAgain : .retry(period, failedAttempt: number, delays: 2)
+        let duration = job.options.clock.map { _ in Duration.milliseconds(max(0, now - attempt.record.started)) }
+        try await job.ledger.finish(
+            attempt, failure: failure, isCancelled: isCancelled, after: duration, holding: lease)
+        if attempt.record.request != nil, failure == nil { await wakeInstances() }
     }
 
-    /// Reports an attempt that has no outcome although its runner no longer holds the lock.
-    private func reportInterruption(of record: JobRecord) {
-        metrics.reportInterruption()
-        let isLast = record.attempt >= job.options.maximumAttempts
-        log(
-            isLast ? .error : .warning,
-            "a scheduled job's runner crashed or lost its lock\(isLast ? ", and its period has no attempts left" : "")",
-            ["zookeeper.job.attempt": "\(record.attempt)", "zookeeper.job.owner": "\(record.owner)"])
+    /// Rewrites the control znode, so that every instance reads the job's record and updates its metrics.
+    private func wakeInstances() async {
+        // If this fails, they do so in their next period.
+        guard let control = try? await store.read(JobControlRecord.self), let value = control.value else { return }
+        _ = try? await store.replace(control, with: value, acl: job.options.acl)
     }
 
-    /// Returns at `time`, or earlier if the task is cancelled, a shutdown begins or the session ends.
-    private func sleep(until time: Int64) async {
+    /// Returns at `time`, or earlier if `watch` fires, the task is cancelled, a shutdown begins or the session ends.
+    private func sleep(until time: Int64, orChangeOf watch: Watch?) async {
         let wakeUp = Promise<Void>()
         let stopObserving = job.client.onShutdownOrSessionEnd { wakeUp.resolve(()) }
         defer { stopObserving() }
         await withDiscardingTaskGroup { group in
-            group.addTask { [clock] in
+            group.addTask { [clock = job.options.clock ?? SystemJobClock()] in
                 try? await clock.sleep(until: Date(milliseconds: time))
                 wakeUp.resolve(())
+            }
+            if let watch {
+                group.addTask {
+                    _ = try? await watch.event()
+                    wakeUp.resolve(())
+                }
             }
             await ServiceShutdown.observe {
                 _ = await wakeUp.valueUnlessCancelled()
@@ -160,10 +215,5 @@ struct JobRunner: Sendable {
             }
             group.cancelAll()
         }
-    }
-
-    private func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
-        job.client.configuration.logger.report(
-            level, message, metadata: metadata.merging(["zookeeper.lock.path": "\(job.path)"]) { first, _ in first })
     }
 }

@@ -9,6 +9,8 @@ public import Foundation
 /// The times at which a ``ScheduledJob`` runs. Each time starts a *period*, which lasts until the next one.
 public struct JobSchedule: Sendable {
     private let nextTime: @Sendable (_ after: Int64) -> Int64?
+    /// A human-readable description, which is the same on all instances that have the same schedule.
+    let summary: String
     /// Why the schedule's arguments are invalid, or `nil` if they are valid.
     private(set) var problem: String?
 
@@ -21,7 +23,11 @@ public struct JobSchedule: Sendable {
             .milliseconds(interval.milliseconds) == interval
         else { return .invalid("the interval must be whole milliseconds from 1 ms to 100 years, but is \(interval)") }
         let length = interval.milliseconds
-        return JobSchedule { time in time - (time % length + length) % length + length }
+        let units: [(name: String, size: Int64)] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)]
+        let unit = units.first { length.isMultiple(of: $0.size) } ?? ("ms", 1)
+        return JobSchedule(
+            nextTime: { time in time - (time % length + length) % length + length },
+            summary: "every \(length / unit.size)\(unit.name)")
     }
 
     /// Starts a period every day at a local time.
@@ -40,24 +46,14 @@ public struct JobSchedule: Sendable {
     /// Starts a period at each date that matches `components`, such as `DateComponents(hour: 6, weekday: 2)` for Mondays
     /// at 06:00. Changes of the clocks are treated as in ``daily(hour:minute:in:)``.
     ///
+    /// As in cron, a date that does not exist is skipped, so day 31 matches only in the months that have 31 days.
+    ///
     /// - Parameters:
-    ///   - components: The components to match.
+    ///   - components: The components to match. If they have a time zone, it replaces that of `calendar`.
     ///   - calendar: The calendar and time zone, which must be the same on all instances.
     public static func matching(_ components: DateComponents, in calendar: Calendar) -> JobSchedule {
-        JobSchedule { time in
-            let hasHour = components.hour != nil
-            // A search that starts between the two occurrences of a repeated time would find the second one.
-            let start = Date(milliseconds: hasHour ? time - 2 * 86_400_000 : time)
-            let dates = calendar.dates(
-                byMatching: components, startingAt: start, matchingPolicy: .nextTime, repeatedTimePolicy: .first)
-            var previous: Date?
-            for date in dates {
-                defer { previous = date }
-                if hasHour, let previous, calendar.isDate(date, inSameDayAs: previous) { continue }
-                if date.milliseconds > time { return date.milliseconds }
-            }
-            return nil
-        }
+        let rule = CalendarRule(components, in: calendar)
+        return JobSchedule(nextTime: { rule.next(after: $0) }, summary: rule.summary)
     }
 
     /// Starts a period at each date of a sequence, such as the recurrences of a `Calendar.RecurrenceRule`.
@@ -67,13 +63,32 @@ public struct JobSchedule: Sendable {
     public static func dates<Dates: Sequence<Date> & SendableMetatype>(
         _ makeDates: @escaping @Sendable (_ after: Date) -> Dates
     ) -> JobSchedule {
-        JobSchedule { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds }
+        JobSchedule(
+            nextTime: { time in makeDates(Date(milliseconds: time)).first { $0.milliseconds > time }?.milliseconds },
+            summary: "a sequence of dates")
     }
 
     /// Returns the first scheduled time after `date`, or `nil` if there is none.
     public func next(after date: Date) -> Date? { next(after: date.milliseconds).map(Date.init(milliseconds:)) }
 
     func next(after time: Int64) -> Int64? { nextTime(time) }
+
+    /// Returns whether a period starts at `time`.
+    func contains(_ time: Int64) -> Bool { next(after: time - 1) == time }
+
+    /// Returns the period for a requested run, and the reason if it cannot run.
+    ///
+    /// - Parameter time: The start of the period, or `nil` for the current period.
+    func period(requestedFor time: Int64?, at now: Int64) -> (period: JobPeriod, rejection: String?) {
+        // Before the schedule's first date, a run gets the current time.
+        guard let time else { return (period(containing: now) ?? JobPeriod(start: now, end: next(after: now)), nil) }
+        let requested = JobPeriod(start: time, end: next(after: time))
+        guard time > now || !contains(time) else { return (requested, nil) }
+        let advice = period(containing: min(time, now)).map {
+            "; the period before it started at \($0.start.timestamp)"
+        }
+        return (requested, "not run, because no period of this job has started at \(time.timestamp)\(advice ?? "")")
+    }
 
     /// Returns the period that contains `time`, or `nil` if none has started in the last 100 years.
     func period(containing time: Int64) -> JobPeriod? {
@@ -90,7 +105,7 @@ public struct JobSchedule: Sendable {
     }
 
     private static func invalid(_ problem: String) -> JobSchedule {
-        JobSchedule(nextTime: { _ in nil }, problem: problem)
+        JobSchedule(nextTime: { _ in nil }, summary: "invalid", problem: problem)
     }
 }
 
@@ -101,14 +116,4 @@ struct JobPeriod: Hashable, Sendable {
     var end: Int64?
 
     var length: Duration? { end.map { .milliseconds($0 - start) } }
-}
-
-extension Date {
-    init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
-
-    /// The milliseconds since 1970, limited to about 30,000 years in either direction.
-    var milliseconds: Int64 {
-        let value = (timeIntervalSince1970 * 1000).rounded()
-        return value.isNaN ? 0 : Int64(max(-1e15, min(1e15, value)))
-    }
 }

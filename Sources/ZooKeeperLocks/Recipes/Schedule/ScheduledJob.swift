@@ -15,8 +15,8 @@ public import Foundation
 /// }
 /// ```
 ///
-/// A completed period never runs again, whatever the instances' clocks say. If the runner crashes or throws, another
-/// instance retries the period, so the body must tolerate a partial earlier attempt. See <doc:ScheduledJobs>.
+/// A completed period runs again only on request, whatever the instances' clocks say. If the runner crashes or throws,
+/// another instance retries the period, so the body must tolerate a partial earlier attempt. See <doc:ScheduledJobs>.
 public struct ScheduledJob: Sendable {
     /// The options for a scheduled job. Use the same ones on all instances.
     public struct Options: Sendable {
@@ -25,17 +25,29 @@ public struct ScheduledJob: Sendable {
         /// The ACL for the job's znodes.
         public var acl: [ACL]
         /// How many attempts all instances together may make for one period. Must be at least 1. The default is 3.
+        /// Requested runs do not count, and neither does an attempt that fails because its instance is stopping.
         public var maximumAttempts: Int
         /// How long to wait before retrying a body that has thrown an error. The default is 5 s, and the delay is
-        /// limited to a tenth of the period. The instance that failed waits twice as long, so that another goes first.
+        /// limited to a tenth of the period. The instance that failed waits for one more such delay, so that another
+        /// goes first.
         public var retryDelay: Duration
+        /// If set, the delay doubles with each failed attempt of a period, from ``retryDelay`` up to this limit or a
+        /// tenth of the period. The default is `nil`, which keeps the delay constant.
+        public var maximumRetryDelay: Duration?
+        /// How long after its scheduled time an attempt may still start, including a retry. Must be at least 1 s. The
+        /// default is `nil`, which allows attempts until the period ends. Requested runs are exempt.
+        public var maximumLateness: Duration?
         /// Whether an instance that starts up runs the current period if no instance was running when that period
-        /// began. The default is `false`. Earlier periods are always skipped.
+        /// began, or if the job was paused then. The default is `false`. Earlier periods are always skipped.
         public var makesUpMissedPeriod: Bool
         /// The time limit for one attempt, or `nil` for no limit. Without a limit, a body that hangs blocks all later
-        /// periods. See ``DistributedLock/Options/maximumHold``.
+        /// periods. With a limit, a body that ignores its cancellation loses the lock, and overlaps the next run. See
+        /// ``DistributedLock/Options/maximumHold``.
         public var maximumHold: Duration?
-        /// The clock for the schedule, or `nil` to use the system's wall clock.
+        /// Whether a run starts only when its lease is confirmed. The default is `false`. See
+        /// ``DistributedLock/Options/waitsForConfirmedLease``.
+        public var waitsForConfirmedLease = false
+        /// The clock for the schedule and for the times in these options, or `nil` to use the system's wall clock.
         public var clock: (any JobClock)?
 
         /// Creates options, with the default for each omitted argument.
@@ -50,6 +62,19 @@ public struct ScheduledJob: Sendable {
             self.makesUpMissedPeriod = makesUpMissedPeriod
             self.maximumHold = maximumHold
             self.clock = clock
+        }
+
+        /// Why the options are invalid, or `nil` if they are valid.
+        fileprivate var problem: String? {
+            if maximumAttempts < 1 { return "maximumAttempts must be at least 1, but is \(maximumAttempts)" }
+            if retryDelay < .zero { return "retryDelay must not be negative, but is \(retryDelay)" }
+            if let limit = maximumRetryDelay, limit < retryDelay {
+                return "maximumRetryDelay must be at least retryDelay (\(retryDelay)), but is \(limit)"
+            }
+            for (name, limit) in [("maximumLateness", maximumLateness), ("maximumHold", maximumHold)] {
+                if let limit, limit < .seconds(1) { return "\(name) must be at least 1 second, but is \(limit)" }
+            }
+            return nil
         }
     }
 
@@ -72,26 +97,21 @@ public struct ScheduledJob: Sendable {
         _ path: NodePath, schedule: JobSchedule, client: ZooKeeperClient, options: Options = Options()
     ) throws(ZooKeeperError) {
         let now = (options.clock?.now ?? Date()).milliseconds
-        let problem: String? =
-            if let problem = schedule.problem {
-                problem
-            } else if options.maximumAttempts < 1 {
-                "maximumAttempts must be at least 1, but is \(options.maximumAttempts)"
-            } else if options.retryDelay < .zero {
-                "retryDelay must not be negative, but is \(options.retryDelay)"
-            } else if schedule.next(after: now) == nil, schedule.period(containing: now) == nil {
-                "the schedule has no dates; check its date components"
-            } else {
-                nil
-            }
+        var problem = schedule.problem ?? options.problem
+        if problem == nil, schedule.next(after: now) == nil, schedule.period(containing: now) == nil {
+            problem = "the schedule has no dates (\(schedule.summary)); check that such a date exists"
+        }
         if let problem { throw ZooKeeperError(.invalidArgument, operation: "schedule", path: path, detail: problem) }
-        let configuration = QueueConfiguration(label: options.label, acl: options.acl, maximumHold: options.maximumHold)
+        // The lock's own limit uses real time, so the runner applies the limit for another clock.
+        let configuration = QueueConfiguration(
+            label: options.label, acl: options.acl, waitsForConfirmedLease: options.waitsForConfirmedLease,
+            maximumHold: options.clock == nil ? options.maximumHold : nil)
         lock = try DistributedLock(path, client: client, configuration: configuration)
         ledger = try JobLedger(path, client: client, label: options.label, acl: options.acl)
         (self.schedule, self.options) = (schedule, options)
     }
 
-    /// Takes part in the job, and runs `body` for each period that this instance gets.
+    /// Takes part in the job, and runs `body` for each period and requested run that this instance gets.
     ///
     /// The method returns when the calling task is cancelled, when the client or the task's service shuts down, or when
     /// the schedule has no more dates. A graceful shutdown lets a running body finish. The method keeps retrying while
@@ -112,7 +132,8 @@ public struct ScheduledJob: Sendable {
         line: Int = #line,
         _ body: (_ scheduledTime: Date, Lease) async throws -> Void
     ) async throws {
-        try await JobRunner(self, origin: (file, line)).run(isolation: isolation, body)
+        var runner = JobRunner(self, origin: (file, line), outlivesSchedule: false)
+        try await runner.run(isolation: isolation, body)
     }
 
     /// Returns the latest run on any instance, or `nil` if the job has never run.

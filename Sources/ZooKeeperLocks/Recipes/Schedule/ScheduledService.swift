@@ -15,8 +15,13 @@ public struct ScheduledService: Service {
 
     /// Takes part in the job until the service group shuts down. A graceful shutdown lets a running body finish.
     ///
+    /// After the schedule's last period, the service only executes requested runs.
+    ///
     /// - Throws: Any error thrown by ``ScheduledJob/run(isolation:file:line:_:)``.
-    public func run() async throws { try await job.run(file: origin.file, line: origin.line, body) }
+    public func run() async throws {
+        var runner = JobRunner(job, origin: origin, outlivesSchedule: true)
+        try await runner.run(isolation: #isolation, body)
+    }
 }
 
 extension ScheduledJob {

@@ -13,9 +13,17 @@ import MetricsTestKit
 
 @Suite(.lightweight) struct ScheduledJobTests {
     private struct Failure: Error {}
+    private struct SkewedClock: JobClock {
+        let base: ManualJobClock
+        let offset: TimeInterval
+
+        var now: Date { base.now + offset }
+        func sleep(until date: Date) async throws { try await base.sleep(until: date - offset) }
+    }
     private typealias Body = @Sendable (_ period: Int, _ instance: Int, ZooKeeperClient) async throws -> Void
 
     private let ensemble = MemoryEnsemble()
+    private let firstMinute = ExternalPeriod(60_000..<120_000, schedule: "")
     private let path = NodePath(unchecked: "/job")
 
     /// Runs one instance for each clock offset from `start` to `end`, in seconds. Periods are identified by their start.
@@ -24,11 +32,11 @@ import MetricsTestKit
         on schedule: JobSchedule = .every(.seconds(60)), options: ScheduledJob.Options = .init(),
         _ body: @escaping Body
     ) async throws {
-        let time = ManualTime(start)
+        let time = ManualJobClock(now: Date(timeIntervalSince1970: start))
         try await withThrowingTaskGroup { group in
             for (instance, offset) in offsets.enumerated() {
                 var options = options
-                options.clock = time.clock(offset: offset)
+                options.clock = SkewedClock(base: time, offset: offset)
                 group.addTask { [options] in
                     let client = try await ensemble.connect(.quiet("memory:2181"))
                     try await client.schedule(path, on: schedule, options: options).run { date, _ in
@@ -37,7 +45,7 @@ import MetricsTestKit
                     await client.close()
                 }
             }
-            group.addTask { await time.advance(to: Date(timeIntervalSince1970: end), sleepers: offsets.count) }
+            group.addTask { try await time.advance(to: Date(timeIntervalSince1970: end), instances: offsets.count) }
             defer { group.cancelAll() }
             try await group.next()
         }
@@ -45,13 +53,13 @@ import MetricsTestKit
 
     @Test func skewedInstancesCompleteEveryPeriodExactlyOnceDespiteFaults() async throws {
         let (attempts, completions, running) = (Recorder<Int>(), Recorder<Int>(), TestSupport.Counter())
-        let observer = try await ensemble.connect()
+        let (observer, nodes) = (try await ensemble.connect(), ["schedule", "schedule-control", "schedule-history"])
         try await run(from: 15, to: 200 * 60 + 29, offsets: [0, 7.5, 15, 22.5, 30]) { period, _, client in
             #expect(running.add() == 1)
             defer { running.add(-1) }
             let isFirstAttempt = !attempts.all.contains(period)
             attempts.append(period)
-            #expect(try await observer.queue(of: path).others == ["schedule"])
+            #expect(try await observer.queue(of: path).others.sorted() == nodes)
             switch period / 60 % 10 {
             case 3 where isFirstAttempt: throw Failure()
             case 6: try await ensemble.dropNextReply(of: client)
@@ -61,8 +69,8 @@ import MetricsTestKit
         }
         #expect(completions.all == (1...200).map { $0 * 60 })
         #expect(attempts.all.count == 220)
-        #expect(try await observer.children(path) == ["schedule"])
-        #expect(try await observer.children(path.appending("schedule")) == [])
+        #expect(try await observer.children(path).sorted() == nodes)
+        for node in nodes { #expect(try await observer.children(path.appending(node)) == []) }
         await observer.close()
     }
 
@@ -123,15 +131,15 @@ import MetricsTestKit
             // This schedule has ended, so `run` returns after one pass.
             let past = JobSchedule.dates { _ in [Date(timeIntervalSince1970: 60)] }
             let job = try client.schedule(path, on: past, options: .init(maximumAttempts: 2))
-            try await job.lock.withLock { _ = try await job.ledger.beginCurrentPeriod(of: past, holding: $0) }
+            try await job.lock.withLock { _ = try await job.ledger.begin(firstMinute, holding: $0) }
             try await job.run { _, _ in }
             #expect(try await job.lastRun()?.attempt == 2)
             _ = try await lines.line(containing: "runner crashed or lost its lock")
 
-            let time = ManualTime(1)
-            let early = try client.schedule(path, every: .seconds(10), options: .init(clock: time.clock()))
+            let time = ManualJobClock(now: Date(timeIntervalSince1970: 1))
+            let early = try client.schedule(path, every: .seconds(10), options: .init(clock: time))
             let run = Task { try await early.run { _, _ in Issue.record("the job ran") } }
-            await time.advance(to: Date(timeIntervalSince1970: 2), sleepers: 1)
+            try await time.advance(to: Date(timeIntervalSince1970: 2))
             run.cancel()
             try await run.value
             _ = try await lines.line(containing: "has already run for a period that starts in 60 s")
@@ -145,8 +153,7 @@ import MetricsTestKit
             await #expect(throws: JobLedger.ClockError.self) {
                 try await job.lock.withLock { lease in
                     _ = try await job.ledger.begin(
-                        JobPeriod(start: tomorrow, end: tomorrow + 60_000), after: nil, at: tomorrow, checksClock: true,
-                        holding: lease)
+                        ExternalPeriod(tomorrow..<tomorrow + 60_000, schedule: ""), holding: lease)
                 }
             }
             #expect(try await job.lastRun() == nil)
@@ -157,7 +164,9 @@ import MetricsTestKit
         try await ensemble.with { client in
             let job = try client.schedule(path, every: .seconds(3600))
             let lease = try await job.lock.acquire()
-            let attempt = try #require(try await job.ledger.beginCurrentPeriod(of: job.schedule, holding: lease))
+            guard case .began(let attempt) = try await job.ledger.begin(firstMinute, holding: lease) else {
+                return _ = Issue.record("the period was skipped")
+            }
             #expect(try await job.lastRun()?.outcome == .running)
             try await client.delete(lease.node)
             await #expect(throws: LockError.self) { try await job.ledger.finish(attempt, failure: nil, holding: lease) }

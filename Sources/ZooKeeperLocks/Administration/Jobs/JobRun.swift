@@ -6,7 +6,7 @@ public import FoundationEssentials
 public import Foundation
 #endif
 
-/// The latest attempt to run a scheduled job, on any instance.
+/// An attempt to run a scheduled job, on any instance.
 public struct JobRun: Hashable, Sendable {
     /// How an attempt has ended.
     public enum Outcome: String, Hashable, Sendable {
@@ -36,6 +36,9 @@ public struct JobRun: Hashable, Sendable {
     public var failure: String?
     /// The scheduled time of the latest period that was completed, or `nil` if none has been.
     public var lastSuccess: Date?
+    /// The process that requested the run, or `nil` if the schedule started it. Its ``Owner/label`` is the name of the
+    /// user. See ``JobControl/run(for:by:startTimeout:)``.
+    public var requestedBy: Owner?
 }
 
 extension ZooKeeperClient {
@@ -44,17 +47,7 @@ extension ZooKeeperClient {
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the job's record has an unknown format, or one of
     ///   the errors common to all requests.
     public func lastRun(ofJobAt path: NodePath) async throws(ZooKeeperError) -> JobRun? {
-        let node = try path.appending(JobRecord.nodeName)
-        var withoutHolder: JobRecord?
-        while true {
-            guard let record = try JobRecord(try await getIfExists(node)?.data ?? [], at: node) else { return nil }
-            // The runner may have recorded its outcome between the two reads, so only a repeated record is conclusive.
-            guard record.outcome == .running, record != withoutHolder else {
-                return JobRun(record, isHeld: record != withoutHolder)
-            }
-            if try await children(path).contains(record.holder) { return JobRun(record, isHeld: true) }
-            withoutHolder = record
-        }
+        try await JobStore(path, client: self).readRuns().runs.first
     }
 
     /// Returns the latest run of the scheduled job at `path`, or `nil` if the job has never run.
@@ -65,7 +58,7 @@ extension ZooKeeperClient {
 }
 
 extension JobRun {
-    fileprivate init(_ record: JobRecord, isHeld: Bool) {
+    init(_ record: JobRecord, isHeld: Bool) {
         let outcome: Outcome =
             switch record.outcome {
             case .running: isHeld ? .running : .interrupted
@@ -76,6 +69,6 @@ extension JobRun {
             scheduledTime: Date(milliseconds: record.scheduled), attempt: record.attempt, owner: record.owner,
             startTime: Date(milliseconds: record.started), outcome: outcome,
             duration: record.duration.map(Duration.milliseconds), failure: record.failure,
-            lastSuccess: record.lastSuccess.map(Date.init(milliseconds:)))
+            lastSuccess: record.lastSuccess.map(Date.init(milliseconds:)), requestedBy: record.request?.owner)
     }
 }

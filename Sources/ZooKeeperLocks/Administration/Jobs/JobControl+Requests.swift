@@ -1,0 +1,151 @@
+public import ZooKeeper
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+extension JobControl {
+    /// Asks one of the job's instances to run the job, and waits for the outcome.
+    ///
+    /// The run starts as soon as no other run is in progress, even if the job is paused or the period is complete. If
+    /// it succeeds, its period is complete. If it fails, it is not retried. Callers that make a request before an
+    /// instance has started it share one run. Cancelling the calling task withdraws the request, but does not stop a
+    /// run that has started.
+    ///
+    /// - Parameters:
+    ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the current period. The run
+    ///     fails without calling the body if no period has started at that time.
+    ///   - user: Who requests the run, in at most 256 bytes. The default is the user who runs this process.
+    ///   - startTimeout: How long the instances have to start the run. It begins again when another run ends.
+    /// - Returns: The finished run, or `nil` if no instance started it in time. The request is then withdrawn, unless
+    ///   a caller of ``requestRun(for:by:)`` shares it.
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``, or `nodeExists` if a request
+    ///   for another period is pending.
+    public func run(for scheduledTime: Date? = nil, by user: String? = nil, startTimeout: Duration = .seconds(30))
+        async throws(ZooKeeperError) -> JobRun?
+    {
+        try await run(for: scheduledTime, by: user, startTimeout: startTimeout) { $0.outcome != .running }
+    }
+
+    /// Requests a run as ``run(for:by:startTimeout:)`` does, but returns without waiting.
+    ///
+    /// The request is stored until an instance starts it, however long that takes, or ``withdrawRequest()`` is called.
+    public func requestRun(for scheduledTime: Date? = nil, by user: String? = nil) async throws(ZooKeeperError) {
+        _ = try await submit(scheduledTime?.milliseconds, owner: owner(user, operation: "run"), isDetached: true)
+    }
+
+    /// Withdraws the pending request, if there is one. A caller that is still waiting for the run requests it again.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
+    public func withdrawRequest() async throws(ZooKeeperError) { try await change("run") { $0.request = nil } }
+
+    /// Requests a run, and returns it when it has started and `isDone` returns `true`.
+    package func run(for scheduledTime: Date?, by user: String?, startTimeout: Duration, until isDone: (JobRun) -> Bool)
+        async throws(ZooKeeperError) -> JobRun?
+    {
+        let (scheduled, owner) = (scheduledTime?.milliseconds, try owner(user, operation: "run"))
+        var number = try await submit(scheduled, owner: owner, isDetached: false)
+        var deadline: ContinuousClock.Instant? = .now + startTimeout.bounded
+        while true {
+            do throws(ZooKeeperError) {
+                // An attempt changes the control znode when it starts, and leaves the queue when it ends.
+                let watches = [try await store.watchControl().watch, try await client.childrenAndWatch(path).watch]
+                let (state, runs) = try await store.readRuns()
+                guard let control = state.control.value else { throw missingJob("run") }
+                if control.startedRequests >= number {
+                    let run = try run(ofRequest: number, for: scheduled, in: state, runs)
+                    if isDone(run) { return run }
+                    deadline = nil
+                } else if let deadline, ContinuousClock.now >= deadline, runs.first?.outcome != .running {
+                    if try await withdraw(number, for: scheduled) { return nil }
+                    continue
+                } else if control.request == nil || control.request?.scheduled != scheduled {
+                    number = try await submit(scheduled, owner: owner, isDetached: false, number: number)
+                    continue
+                } else {
+                    deadline = runs.first?.outcome == .running ? nil : deadline ?? .now + startTimeout.bounded
+                }
+                await Self.wait(forAnyOf: watches, until: deadline)
+            } catch {
+                if error.isRetriable, deadline.map({ ContinuousClock.now < $0 }) ?? true {
+                    await error.pauseIfBusy()
+                    continue
+                }
+                if error.code == .cancelled {
+                    _ = await Task.detached { [number] in try await withdraw(number, for: scheduled) }.result
+                }
+                throw error
+            }
+        }
+    }
+
+    /// Stores a request or joins the pending one, and returns its number.
+    ///
+    /// - Parameter number: The number of the caller's earlier request, which is not repeated if it has been started.
+    private func submit(_ scheduled: Int64?, owner: Owner, isDetached: Bool, number: Int64? = nil)
+        async throws(ZooKeeperError) -> Int64
+    {
+        guard !Task.isCancelled else { throw error(.cancelled, "run", "") }
+        // A caller that is cancelled must know whether there is a request to withdraw, so finish the write.
+        let submission = Task.detached { () async -> Result<Int64, ZooKeeperError> in
+            var number = number
+            do throws(ZooKeeperError) {
+                try await change("run") { control throws(ZooKeeperError) in
+                    // A run that has started since the first read serves this caller too.
+                    let own = number ?? control.startedRequests + 1
+                    number = own
+                    guard control.startedRequests < own else { return }
+                    var request =
+                        control.request
+                        ?? JobRequest(number: own, owner: owner, scheduled: scheduled, isDetached: false)
+                    guard request.scheduled == scheduled else {
+                        throw error(
+                            .nodeExists, "run",
+                            "\(request.owner) has requested a run for another period; wait for it, or withdraw it")
+                    }
+                    request.isDetached = request.isDetached || isDetached
+                    control.request = request
+                }
+            } catch {
+                return .failure(error)
+            }
+            return .success(number ?? 0)
+        }
+        return try await submission.value.get()
+    }
+
+    /// Withdraws a request unless another caller relies on it, and returns `false` if an instance has started it.
+    private func withdraw(_ number: Int64, for scheduled: Int64?) async throws(ZooKeeperError) -> Bool {
+        var isStarted = false
+        try await change("run") { control in
+            isStarted = control.startedRequests >= number
+            guard !isStarted, let request = control.request, request.scheduled == scheduled else { return }
+            if !request.isDetached { control.request = nil }
+        }
+        return !isStarted
+    }
+
+    private func run(ofRequest number: Int64, for scheduled: Int64?, in state: JobState, _ runs: [JobRun])
+        throws(ZooKeeperError) -> JobRun
+    {
+        let match = zip(state.attempts.reversed(), runs).first { attempt, _ in
+            attempt.request?.number == number && attempt.request?.scheduled == scheduled
+        }
+        guard let match else {
+            throw error(
+                .noNode, "run", "the requested run is no longer in the job's history; check the instances' logs")
+        }
+        return match.1
+    }
+
+    private static func wait(forAnyOf watches: [Watch], until deadline: ContinuousClock.Instant?) async {
+        await withTaskGroup { group in
+            for watch in watches { group.addTask { _ = try? await watch.event() } }
+            if let deadline { group.addTask { try? await Task.sleep(until: deadline) } }
+            await group.next()
+            group.cancelAll()
+        }
+    }
+}

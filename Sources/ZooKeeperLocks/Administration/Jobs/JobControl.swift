@@ -1,0 +1,163 @@
+public import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// Inspects, starts, pauses and removes a scheduled job, from any process.
+///
+/// ```swift
+/// let job = try client.jobControl("/jobs/nightly")
+/// try await job.pause(reason: "database migration")
+/// ```
+///
+/// Every method throws `ZooKeeperError` with the code `invalidArgument` if one of the job's znodes has an unknown
+/// format, or one of the errors common to all requests. See <doc:OperatingJobs>.
+public struct JobControl: Sendable {
+    let store: JobStore
+
+    /// The path of the job.
+    public var path: NodePath { store.path }
+    /// The client that makes the requests.
+    public var client: ZooKeeperClient { store.client }
+
+    /// Returns the job's schedule, pause and recent runs, or `nil` if there is no job at ``path``.
+    public func status() async throws(ZooKeeperError) -> JobStatus? {
+        let (state, runs) = try await store.readRuns()
+        return state.exists ? JobStatus(state, runs: runs) : nil
+    }
+
+    /// Pauses the job until ``resume()`` is called, even if all instances and servers restart.
+    ///
+    /// When this method returns, no further scheduled attempt starts. A run that is in progress continues, and
+    /// requested runs still start. Instances of version 0.3.0 ignore the pause.
+    ///
+    /// - Parameters:
+    ///   - reason: Why the job is paused, in at most 1,024 bytes. It replaces the reason of an earlier pause.
+    ///   - user: Who pauses the job, in at most 256 bytes. The default is the user who runs this process.
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``, or `dataTooLarge`.
+    public func pause(reason: String, by user: String? = nil) async throws(ZooKeeperError) {
+        try check(reason, named: "reason", limit: 1024, operation: "pause")
+        let pause = JobControlRecord.Pause(owner: try owner(user, operation: "pause"), reason: reason)
+        try await change("pause") { $0.pause = pause }
+    }
+
+    /// Ends a pause. It has no effect if the job is not paused.
+    ///
+    /// A period that began during the pause counts as missed; see ``ScheduledJob/Options/makesUpMissedPeriod``.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
+    public func resume() async throws(ZooKeeperError) { try await change("resume") { $0.pause = nil } }
+
+    /// Deletes the job's record, history, pause and pending request. It has no effect if there is no job at ``path``.
+    ///
+    /// Stop the job's instances first. Otherwise they run it again from their next period.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `notEmpty` if a run is in progress or about to start.
+    public func remove() async throws(ZooKeeperError) {
+        try await repeating { () async throws(ZooKeeperError) in
+            let state = try await store.readState()
+            var transaction = Transaction()
+            func delete<Value>(_ stored: Stored<Value>) {
+                if let version = stored.version { transaction.delete(store.node(of: Value.self), version: version) }
+            }
+            delete(state.control)
+            delete(state.history)
+            delete(state.record)
+            guard !transaction.isEmpty else { return true }
+            // An attempt that starts after this check changes the versions.
+            guard QueueNames(try await client.childrenIfExists(path) ?? []).contenders.isEmpty else {
+                throw error(
+                    .notEmpty, "remove", "a run is in progress; stop the job's instances, or wait for it to end")
+            }
+            do throws(ZooKeeperError) {
+                _ = try await client.commit(transaction)
+                return true
+            } catch {
+                guard error.code == .badVersion || error.code == .noNode else { throw error }
+                return false
+            }
+        }
+    }
+
+    /// Changes the control znode. `change` is called again after a conflict or a lost response.
+    func change(_ operation: String, _ change: (inout JobControlRecord) throws(ZooKeeperError) -> Void)
+        async throws(ZooKeeperError)
+    {
+        try await repeating { () async throws(ZooKeeperError) in
+            // An unchanged value is not written, so an outdated one would not be noticed.
+            try await client.sync(path)
+            let state = try await store.readState()
+            guard state.exists else { throw missingJob(operation) }
+            let old = state.control.value ?? JobControlRecord()
+            var new = old
+            try change(&new)
+            guard new != old else { return true }
+            // Version 0.3.0 does not create the control znode, and the job's instances must be able to use it.
+            var acl: [ACL] = []
+            if state.control.version == nil, case let node = store.node(of: JobRecord.self) {
+                acl = try await client.acl(of: node).acl
+                try acl.checkHashes(of: node)
+            }
+            return try await store.replace(state.control, with: new, acl: acl)
+        }
+    }
+
+    /// Calls `attempt` until it returns `true`, and after retriable errors until the request timeout has passed.
+    private func repeating(_ attempt: () async throws(ZooKeeperError) -> Bool) async throws(ZooKeeperError) {
+        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        while true {
+            do throws(ZooKeeperError) {
+                if try await attempt() { return }
+            } catch {
+                guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
+                await error.pauseIfBusy()
+            }
+        }
+    }
+
+    func owner(_ user: String?, operation: String) throws(ZooKeeperError) -> Owner {
+        let user = user ?? ProcessInfo.processInfo.userName
+        try check(user, named: "user's name", limit: 256, operation: operation)
+        return .current(label: user.isEmpty ? nil : user)
+    }
+
+    private func check(_ text: String, named name: String, limit: Int, operation: String) throws(ZooKeeperError) {
+        guard text.utf8.count > limit else { return }
+        throw error(
+            .dataTooLarge, operation, "the \(name) is \(text.utf8.count) bytes, but the limit is \(limit) bytes")
+    }
+
+    /// Returns the error for an operation on a path that has no job.
+    package func missingJob(_ operation: String) -> ZooKeeperError {
+        error(.noNode, operation, "there is no scheduled job at this path; check the path, or start an instance first")
+    }
+
+    func error(_ code: ZooKeeperError.Code, _ operation: String, _ detail: String) -> ZooKeeperError {
+        ZooKeeperError(code, operation: "\(operation) job", path: path, detail: detail)
+    }
+}
+
+extension JobState {
+    fileprivate var exists: Bool { control.value != nil || record.value != nil }
+}
+
+extension ScheduledJob {
+    /// The operations for inspecting, starting, pausing and removing this job.
+    public var control: JobControl { JobControl(store: ledger.store) }
+}
+
+extension ZooKeeperClient {
+    /// Returns the operations for the scheduled job at `path`. The caller does not have to know the job's schedule.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidPath`.
+    public func jobControl(_ path: String) throws(ZooKeeperError) -> JobControl { try jobControl(NodePath(path)) }
+
+    /// Calls `jobControl(_:)` with the path given as a `NodePath`.
+    @_disfavoredOverload @_documentation(visibility: internal)
+    public func jobControl(_ path: NodePath) throws(ZooKeeperError) -> JobControl {
+        JobControl(store: try JobStore(path, client: self))
+    }
+}

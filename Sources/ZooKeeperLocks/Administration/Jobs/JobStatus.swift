@@ -1,0 +1,83 @@
+import ZooKeeper
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+/// The schedule, pause and recent runs of a scheduled job. See ``JobControl/status()``.
+///
+/// Other processes wrote the text in these values, so escape it for display.
+public struct JobStatus: Hashable, Sendable {
+    /// Why a job is paused.
+    public struct Pause: Hashable, Sendable {
+        /// The process that paused the job. Its ``Owner/label`` is the name of the user.
+        public var owner: Owner
+        /// The reason that the user gave.
+        public var reason: String
+        /// When the job was paused, according to the owner's clock.
+        public var time: Date { Date(milliseconds: owner.entered) }
+
+        init(_ pause: JobControlRecord.Pause) { (owner, reason) = (pause.owner, pause.reason) }
+    }
+
+    /// A request for a run that no instance has started yet.
+    public struct Request: Hashable, Sendable {
+        /// The process that made the request. Its ``Owner/label`` is the name of the user.
+        public var owner: Owner
+        /// The period to run, or `nil` for the one that is current when the run starts.
+        public var scheduledTime: Date?
+    }
+
+    /// A human-readable description of the schedule, or `nil` if only version 0.3.0 has run the job.
+    public var schedule: String?
+    /// The start of the next period, or `nil` if there is none or the schedule is unknown.
+    ///
+    /// The instances update this time in each period. It is in the past if none is running, or if all of them are
+    /// waiting for a run that is in progress.
+    public var nextScheduledTime: Date?
+    /// The pause, or `nil` if the job is not paused.
+    public var pause: Pause?
+    /// The pending request for a run, if there is one.
+    public var request: Request?
+    /// The last ten attempts, newest first.
+    public var runs: [JobRun]
+
+    /// Whether another scheduler, such as cron, starts the runs.
+    package var isExternal: Bool
+    /// Whether version 0.3.0 made the latest attempt.
+    package var hasOlderInstance: Bool
+
+    init(_ state: JobState, runs: [JobRun]) {
+        let control = state.control.value
+        schedule = control?.timetable?.schedule
+        nextScheduledTime = control?.timetable?.next.map(Date.init(milliseconds:))
+        pause = control?.pause.map(Pause.init)
+        request = control?.request.map {
+            Request(owner: $0.owner, scheduledTime: $0.scheduled.map(Date.init(milliseconds:)))
+        }
+        self.runs = runs
+        isExternal = control?.timetable?.isExternal ?? false
+        hasOlderInstance = state.attempts.last?.isFromOlderVersion ?? false
+    }
+}
+
+extension JobStore {
+    /// Reads the job's state and its attempts, newest first, and finds out whether the latest one is still running.
+    func readRuns() async throws(ZooKeeperError) -> (state: JobState, runs: [JobRun]) {
+        var withoutHolder: JobRecord?
+        while true {
+            let state = try await readState()
+            let attempts = state.attempts
+            var isHeld = false
+            // The runner may have recorded its outcome between the two reads, so only a repeated record is conclusive.
+            if let latest = attempts.last, latest.outcome == .running, latest != withoutHolder {
+                isHeld = try await client.childrenIfExists(path)?.contains(latest.holder) ?? false
+                withoutHolder = latest
+                guard isHeld else { continue }
+            }
+            return (state, attempts.reversed().enumerated().map { JobRun($1, isHeld: $0 == 0 && isHeld) })
+        }
+    }
+}

@@ -1,0 +1,39 @@
+package import ZooKeeper
+
+/// A scheduled job and its latest run, for `zklock`.
+package struct JobSummary: Sendable {
+    package let path: NodePath
+    package let run: JobRun
+    package let pause: JobStatus.Pause?
+}
+
+extension QueueSnapshot {
+    /// The name of the child znode that contains the record of a scheduled job.
+    package static var jobRecordName: String { JobRecord.nodeName }
+    /// The names of all child znodes of a scheduled job.
+    package static var jobNodeNames: [String] { JobStore.nodeNames }
+}
+
+extension ZooKeeperClient {
+    /// Returns the jobs at `paths`, in the same order. A path is omitted if its record is missing or unreadable, or
+    /// contains other data.
+    ///
+    /// - Parameter onUnknownRecord: Called with the error for each record that this version cannot decode.
+    package func jobs(at paths: [NodePath], onUnknownRecord: (ZooKeeperError) -> Void) async throws(ZooKeeperError)
+        -> [JobSummary]
+    {
+        var jobs: [JobSummary] = []
+        for path in paths {
+            do {
+                guard let status = try await jobControl(path).status(), let run = status.runs.first else { continue }
+                jobs.append(JobSummary(path: path, run: run, pause: status.pause))
+            } catch {
+                if error.code == .invalidArgument { onUnknownRecord(error) }
+                guard [.invalidArgument, .invalidPath, .notAuthorized, .noNode].contains(error.code) else {
+                    throw error
+                }
+            }
+        }
+        return jobs
+    }
+}

@@ -1,0 +1,20 @@
+#if canImport(FoundationEssentials)
+package import FoundationEssentials
+#else
+package import Foundation
+#endif
+
+extension Date {
+    package init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
+
+    /// The milliseconds since 1970, limited to about 30,000 years in either direction.
+    package var milliseconds: Int64 {
+        let value = (timeIntervalSince1970 * 1000).rounded()
+        return value.isNaN ? 0 : Int64(max(-1e15, min(1e15, value)))
+    }
+}
+
+extension Int64 {
+    /// These milliseconds since 1970 as a UTC time, such as `2027-01-31T02:00:00Z`.
+    package var timestamp: String { Date(milliseconds: Date(milliseconds: self).milliseconds).ISO8601Format() }
+}

@@ -1,0 +1,85 @@
+import Logging
+import ZooKeeper
+
+/// Something that an instance of a job logs, and may count.
+enum JobNotice: Equatable, Sendable {
+    enum SkipReason: String, CaseIterable, Sendable { case missed, late, paused }
+
+    /// No further attempt is made for `count` consecutive periods, although they are not complete.
+    case skipped(from: Int64, count: Int, SkipReason)
+    /// The attempt has no outcome although its runner no longer holds the lock.
+    case interrupted(JobRecord, isLast: Bool)
+    case paused(JobControlRecord.Pause)
+    case resumed
+    case recordIsAhead(String)
+    case scheduleChanged(from: String)
+    case schedulesDiffer(other: String)
+}
+
+/// Writes the log messages and metrics of one instance of a job.
+struct JobReporter: Sendable {
+    let metrics: JobMetrics
+    private let job: ScheduledJob
+
+    init(_ job: ScheduledJob) { (self.job, metrics) = (job, JobMetrics(job.path, client: job.client)) }
+
+    func report(_ notice: JobNotice) {
+        switch notice {
+        case .skipped(let start, let count, let reason): reportSkip(from: start, count: count, reason)
+        case .interrupted(let record, let isLast):
+            metrics.reportInterruption()
+            log(
+                isLast ? .error : .warning,
+                "a scheduled job's runner crashed or lost its lock\(isLast ? ", and its period has no attempts left" : "")",
+                ["zookeeper.job.attempt": "\(record.attempt)", "zookeeper.job.owner": "\(record.owner)"])
+        case .paused(let pause):
+            log(
+                .notice, "a scheduled job is paused",
+                ["zookeeper.job.owner": "\(pause.owner)", "zookeeper.job.reason": "\(pause.reason.sanitized)"])
+        case .resumed: log(.notice, "a scheduled job was resumed")
+        case .recordIsAhead(let warning): log(.warning, "\(warning)")
+        case .scheduleChanged(let previous):
+            log(.notice, "a job's schedule changes from '\(previous.sanitized)' to '\(job.schedule.summary)'")
+        case .schedulesDiffer(let other):
+            log(
+                .warning,
+                """
+                the instances of a job have different schedules, so it runs at the times of both: this instance uses \
+                '\(job.schedule.summary)' and another uses '\(other.sanitized)'; deploy one schedule to all instances
+                """)
+        }
+    }
+
+    private func reportSkip(from start: Int64, count: Int, _ reason: JobNotice.SkipReason) {
+        metrics.countSkipped(count, reason)
+        let message: Logger.Message =
+            switch reason {
+            case .missed: "a scheduled job missed a period, because no instance was available to run it"
+            case .late: "a scheduled job skipped a period, because it is later than maximumLateness allows"
+            case .paused: "a scheduled job skipped a period, because it is paused"
+            }
+        log(
+            reason == .paused ? .notice : .warning, message,
+            ["zookeeper.job.period": "\(start.timestamp)", "zookeeper.job.periods": "\(count)"])
+    }
+
+    func reportFailure(_ failure: String, of attempt: JobRecord, isCancelled: Bool) {
+        let isLast = attempt.countedAttempts >= job.options.maximumAttempts
+        let (level, message): (Logger.Level, Logger.Message) =
+            if attempt.request != nil {
+                (.warning, "a requested run of a scheduled job failed")
+            } else if isCancelled {
+                (.notice, "a scheduled job was stopped with its instance, and another instance will repeat the attempt")
+            } else if isLast {
+                (.error, "a scheduled job failed, and has no attempts left for this period")
+            } else {
+                (.warning, "a scheduled job failed")
+            }
+        log(level, message, ["zookeeper.job.attempt": "\(attempt.attempt)", "zookeeper.error": "\(failure)"])
+    }
+
+    func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
+        job.client.configuration.logger.report(
+            level, message, metadata: metadata.merging(["zookeeper.lock.path": "\(job.path)"]) { first, _ in first })
+    }
+}

@@ -1,0 +1,62 @@
+import ZooKeeper
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// The contents of one of the persistent znodes under a job's path, stored as JSON. Times are milliseconds since 1970.
+protocol JobData: Hashable, Sendable, Codable {
+    static var nodeName: String { get }
+
+    /// The times, durations and counts in the value. Decoding rejects any that could overflow in a calculation.
+    var numbers: [Int64?] { get }
+}
+
+private struct Header: Decodable {
+    var format: Int
+}
+
+extension JobData {
+    static var currentFormat: Int { 1 }
+
+    /// Decodes a znode's data, or returns `nil` if it is empty.
+    ///
+    /// - Throws: `invalidArgument` for any other data, which must not be overwritten.
+    init?(_ data: [UInt8], at node: NodePath) throws(ZooKeeperError) {
+        guard !data.isEmpty else { return nil }
+        let format = try? JSONDecoder().decode(Header.self, from: Data(data)).format
+        guard format == Self.currentFormat, let value = try? JSONDecoder().decode(Self.self, from: Data(data)),
+            value.numbers.allSatisfy({ $0?.magnitude ?? 0 < 1 << 53 })
+        else {
+            throw ZooKeeperError(
+                .invalidArgument, operation: "schedule", path: node,
+                detail: format ?? 0 > Self.currentFormat
+                    ? "the job's record has a newer format than this version can read; upgrade this client"
+                    : "the znode contains unrecognized data and was not overwritten; delete it or use another path")
+        }
+        self = value
+    }
+
+    var data: [UInt8] {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        // The value contains only strings, integers and Booleans, so encoding cannot fail.
+        return (try? encoder.encode(self)).map { [UInt8]($0) } ?? []
+    }
+}
+
+/// A value that was read from one of a job's znodes.
+struct Stored<Value: JobData>: Sendable {
+    /// `nil` if the znode is empty or does not exist.
+    var value: Value?
+    /// `nil` if the znode does not exist.
+    var version: Int32?
+}
+
+extension Stored {
+    init(_ contents: (data: [UInt8], stat: Stat)?, at node: NodePath) throws(ZooKeeperError) {
+        self.init(value: try Value(contents?.data ?? [], at: node), version: contents?.stat.version)
+    }
+}

@@ -1,0 +1,189 @@
+package import ZooKeeper
+
+/// Records the attempts of a scheduled job. Every write is in a transaction that checks the runner's lease.
+package struct JobLedger: Sendable {
+    /// An attempt whose start has been recorded.
+    package struct Attempt: Sendable {
+        let record: JobRecord
+        fileprivate let state: JobState
+        fileprivate let start = ContinuousClock.now
+    }
+
+    /// A period starts too far ahead of the servers' clock. Recording it would block all instances until that time.
+    package struct ClockError: Error, CustomStringConvertible {
+        let path: NodePath
+        let lead: Duration
+
+        package var description: String {
+            "schedule \(path): the period starts \(lead.components.seconds) s after the current time of the ZooKeeper "
+                + "leader, so the job did not run; correct the clock of this machine or of the servers"
+        }
+    }
+
+    let store: JobStore
+    private let label: String?
+    private let acl: [ACL]
+
+    private var path: NodePath { store.path }
+    private var client: ZooKeeperClient { store.client }
+
+    /// - Parameter path: The path of the lock that the job's runners hold.
+    package init(_ path: NodePath, client: ZooKeeperClient, label: String?, acl: [ACL]) throws(ZooKeeperError) {
+        (store, self.label, self.acl) = (try JobStore(path, client: client), label, acl)
+    }
+
+    /// Reads the job's state for ``begin(_:request:timetable:in:at:checksClock:holding:)``.
+    func read(holding lease: Lease) async throws(LockError) -> JobState {
+        try await RetryDeadline.whileHeld(lease).perform(on: path) { () async throws(ZooKeeperError) in
+            try await store.readState()
+        }
+    }
+
+    /// Records the start of an attempt, unless any of the job's znodes has changed since `state` was read. No attempt
+    /// therefore starts after a pause has been stored.
+    ///
+    /// - Parameter timetable: A timetable to publish in the same transaction.
+    /// - Returns: `nil` if the caller must read the state and decide again.
+    /// - Throws: ``LockError`` or ``ClockError``.
+    func begin(
+        _ period: JobPeriod, request: JobRequest? = nil, timetable: JobTimetable? = nil, in state: JobState,
+        at now: Int64, checksClock: Bool, holding lease: Lease
+    ) async throws -> Attempt? {
+        let retry = RetryDeadline.whileHeld(lease)
+        var old = state
+        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+            try await createIfMissing(&old.record)
+            try await createIfMissing(&old.history)
+            try await createIfMissing(&old.control)
+        }
+        if checksClock {
+            let time = try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+                try await readLeaderTime(rewriting: &old.record, holding: lease)
+            }
+            guard let time else { return nil }
+            let lead = Duration.milliseconds(period.start - time)
+            if lead > max(period.length ?? .zero, .seconds(3600)) { throw ClockError(path: path, lead: lead) }
+        }
+        var new = old
+        if let timetable {
+            new.control.value = new.control.value ?? JobControlRecord()
+            new.control.value?.timetable = timetable
+        }
+        let record = new.begin(
+            period.start, request: request, owner: .current(label: label), holder: String(lease.node.name), at: now)
+        var transaction = Transaction()
+        add(&new.history, replacing: old.history, to: &transaction)
+        add(&new.record, replacing: old.record, to: &transaction)
+        add(&new.control, replacing: old.control, to: &transaction)
+        let isWritten = try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+            try await commit(transaction, writing: new.history, holding: lease)
+        }
+        return isWritten ? Attempt(record: record, state: new) : nil
+    }
+
+    /// Records the outcome of an attempt. Cancellation does not interrupt this call.
+    ///
+    /// The write is retried for two session timeouts, even after the lease has expired locally. The servers accept it
+    /// for as long as the runner's znode exists, and giving up would make another instance repeat finished work.
+    ///
+    /// If the job runs inside another body and that body loses its lease, the call returns immediately. The write then
+    /// continues in the background, and the job's lock is released after it.
+    ///
+    /// - Parameters:
+    ///   - failure: The description of the error, or `nil` if the period is complete.
+    ///   - isCancelled: Whether the attempt failed because its instance is stopping.
+    ///   - duration: How long the attempt took, or `nil` to use the monotonic clock.
+    package func finish(
+        _ attempt: Attempt, failure: String?, isCancelled: Bool = false, after duration: Duration? = nil,
+        holding lease: Lease
+    ) async throws(LockError) {
+        var new = attempt.state
+        new.finish(
+            attempt.record.finished(after: duration ?? .now - attempt.start, failure: failure, isCancelled: isCancelled)
+        )
+        var transaction = Transaction()
+        add(&new.history, replacing: attempt.state.history, to: &transaction)
+        add(&new.record, replacing: attempt.state.record, to: &transaction)
+
+        let deadline = ContinuousClock.now + (lease.contender.session?.timeout ?? .zero) * 2
+        let outcome = Promise<LockError?>()
+        let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { outcome.resolve(nil) }
+        defer { enclosingLoss?.end() }
+        let defersRelease = enclosingLoss != nil && lease.deferRelease()
+        Task.detached { [transaction, new] in
+            var failure: LockError?
+            do throws(LockError) {
+                let isWritten = try await RetryDeadline.until(deadline).perform(on: path) {
+                    () async throws(ZooKeeperError) in
+                    try await commit(transaction, writing: new.history, holding: lease)
+                }
+                if !isWritten { failure = .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken) }
+            } catch {
+                failure = error
+            }
+            if defersRelease { lease.allowRelease() }
+            outcome.resolve(failure)
+        }
+        if let error = await outcome.value() { throw error }
+    }
+
+    /// Creates an empty znode. If another client has written it meanwhile, the next transaction fails on its version.
+    private func createIfMissing<Value>(_ stored: inout Stored<Value>) async throws(ZooKeeperError) {
+        guard stored.version == nil else { return }
+        let node = store.node(of: Value.self)
+        try await client.createIfMissing(node, acl: acl)
+        // A znode that was created with data has version 0 too.
+        stored.version = try await client.exists(node)?.dataLength == 0 ? 0 : .max
+    }
+
+    /// Writes the record without changing it, because only the response to a write shows the leader's time.
+    ///
+    /// - Returns: `nil` if the record has changed.
+    private func readLeaderTime(rewriting record: inout Stored<JobRecord>, holding lease: Lease)
+        async throws(ZooKeeperError) -> Int64?
+    {
+        var transaction = Transaction()
+        transaction.set(store.node(of: JobRecord.self), data: record.value?.data ?? [], version: record.version)
+        guard case .set(let stat)? = try await commitUnlessChanged(transaction, holding: lease)?.first else {
+            return nil
+        }
+        record.version = stat.version
+        return stat.mtime
+    }
+
+    /// Adds an operation that writes `new`, or only checks the znode's version if the value is the same.
+    private func add<Value>(_ new: inout Stored<Value>, replacing old: Stored<Value>, to transaction: inout Transaction)
+    {
+        let node = store.node(of: Value.self)
+        guard let value = new.value, value != old.value else { return transaction.check(node, version: old.version) }
+        transaction.set(node, data: value.data, version: old.version)
+        new.version = old.version.map { $0 &+ 1 }
+    }
+
+    /// Commits a transaction that writes `history`. It is safe to repeat this call after a lost response.
+    ///
+    /// - Returns: `false` if the lock has been lost, or another client has changed one of the znodes.
+    private func commit(_ transaction: Transaction, writing history: Stored<JobHistory>, holding lease: Lease)
+        async throws(ZooKeeperError) -> Bool
+    {
+        if try await commitUnlessChanged(transaction, holding: lease) != nil { return true }
+        return try await store.read(JobHistory.self).value == history.value
+    }
+
+    private func commitUnlessChanged(_ transaction: Transaction, holding lease: Lease) async throws(ZooKeeperError)
+        -> [Transaction.Result]?
+    {
+        do throws(ZooKeeperError) {
+            return try await client.commit(lease.guard(transaction))
+        } catch {
+            guard error.code == .badVersion || error.code == .noNode else { throw error }
+            // Otherwise the caller would read and write again until the lease reports the loss.
+            if let index = error.failedOperation, index >= transaction.count, case let nodes = lease.contender.nodes,
+                nodes.indices.contains(index - transaction.count)
+            {
+                lease.contender.driver.reportMissingNode(nodes[index - transaction.count])
+            }
+            return nil
+        }
+    }
+}

@@ -1,0 +1,46 @@
+/// The contents of all of a job's znodes, and how an attempt changes them.
+struct JobState: Sendable {
+    var control: Stored<JobControlRecord>
+    var history: Stored<JobHistory>
+    var record: Stored<JobRecord>
+
+    /// The recent attempts, oldest first.
+    var attempts: [JobRecord] { history.value?.attempts(with: record.value) ?? record.value.map { [$0] } ?? [] }
+
+    /// Adds an attempt that is starting, and returns it.
+    ///
+    /// A requested attempt goes only into the history. The job's record therefore never moves back, and a failed
+    /// request neither reopens a completed period nor causes retries.
+    mutating func begin(_ scheduled: Int64, request: JobRequest?, owner: Owner, holder: String, at now: Int64)
+        -> JobRecord
+    {
+        let (attempts, previous) = (attempts, record.value)
+        let samePeriod = previous?.scheduled == scheduled ? previous : nil
+        let numbers = attempts.filter { $0.scheduled == scheduled }.map(\.attempt) + [samePeriod?.attempt ?? 0]
+        var attempt = JobRecord(
+            scheduled: scheduled, attempt: numbers.reduce(0, max) + 1, owner: owner, holder: holder, started: now)
+        attempt.lastSuccess = previous?.lastSuccess
+        attempt.counted = (samePeriod?.countedAttempts ?? 0) + (request == nil ? 1 : 0)
+        attempt.request = request
+        if let request {
+            control.value?.request = nil
+            control.value?.startedRequests = request.number
+        } else {
+            record.value = attempt
+        }
+        history.value = JobHistory(attempts + [attempt], record: record.value)
+        return attempt
+    }
+
+    /// Replaces the latest attempt with its finished form.
+    mutating func finish(_ attempt: JobRecord) {
+        let earlier = attempts.dropLast()
+        let isOpen = record.value?.allowsAttempt(for: attempt.scheduled, maximumAttempts: .max) ?? true
+        if attempt.request == nil || attempt.outcome == .succeeded && isOpen {
+            record.value = attempt
+        } else {
+            record.value?.lastSuccess = attempt.lastSuccess
+        }
+        history.value = JobHistory(earlier + [attempt], record: record.value)
+    }
+}

@@ -1,0 +1,51 @@
+/// Decides when one instance of a job publishes its timetable, and notices other instances that have another schedule.
+struct TimetablePolicy: Sendable {
+    private let schedule: JobSchedule
+    /// The timetable that this instance last published or found published.
+    private var published: JobTimetable?
+    /// What the previous call of ``compare(_:record:)`` received.
+    private var seen: (timetable: JobTimetable?, holder: String?)?
+
+    init(_ schedule: JobSchedule) { self.schedule = schedule }
+
+    /// Returns this instance's timetable.
+    func timetable(at now: Int64, replacing stored: JobTimetable?, record: JobRecord?) -> JobTimetable {
+        var timetable = JobTimetable(schedule: schedule.summary, next: schedule.next(after: now))
+        if let stored, !stored.isExternal {
+            let hasMissedNothing = stored.next ?? .min > now
+            timetable.since = matches(stored) ? stored.since.map { min($0, now) } : hasMissedNothing ? now : nil
+        }
+        // Version 0.3.0 publishes no timetable, so assume that its periods were as long as the current one.
+        if timetable.since == nil, let record, record.request == nil, !schedule.contains(record.scheduled),
+            let length = schedule.period(containing: now)?.length, .milliseconds(now - record.scheduled) < length
+        {
+            timetable.since = now
+        }
+        return timetable
+    }
+
+    /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.
+    mutating func needsPublishing(_ timetable: JobTimetable, over stored: JobTimetable?) -> Bool {
+        if timetable == stored { published = timetable }
+        return published == nil || published?.next != timetable.next
+    }
+
+    mutating func recordPublished(_ timetable: JobTimetable) { published = timetable }
+
+    /// Returns a notice if another instance has published or used another schedule since the previous call.
+    mutating func compare(_ stored: JobTimetable?, record: JobRecord?) -> JobNotice? {
+        defer { seen = (stored, record?.holder) }
+        if let stored, stored != seen?.timetable, !stored.isExternal, !matches(stored) {
+            return seen == nil ? .scheduleChanged(from: stored.schedule) : .schedulesDiffer(other: stored.schedule)
+        }
+        guard let seen, let record, record.holder != seen.holder, record.isFromOlderVersion,
+            !schedule.contains(record.scheduled)
+        else { return nil }
+        return .schedulesDiffer(other: "a schedule that includes \(record.scheduled.timestamp)")
+    }
+
+    /// All sequences of dates have the same description, so compare the next time too.
+    private func matches(_ stored: JobTimetable) -> Bool {
+        stored.schedule == schedule.summary && stored.next.map(schedule.contains) ?? true
+    }
+}

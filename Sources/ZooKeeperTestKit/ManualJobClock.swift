@@ -1,0 +1,83 @@
+import Locking
+import ZooKeeper
+public import ZooKeeperLocks
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
+/// A clock for a `ScheduledJob` that moves only when a test moves it.
+///
+/// Pass it as `ScheduledJob.Options.clock` to every instance of the job. An instance is *idle* while it sleeps on this
+/// clock, which it does until its next period or retry.
+public final class ManualJobClock: JobClock {
+    private struct State {
+        var now: Date
+        var sleepers: [(deadline: Date, wakeUp: Promise<Void>)] = []
+        /// Resolved when the next task starts to sleep.
+        var nextSleeper = Promise<Void>()
+
+        mutating func move(to date: Date) {
+            let isSetBack = date < now
+            now = date
+            for sleeper in sleepers where isSetBack || sleeper.deadline <= date { sleeper.wakeUp.resolve(()) }
+            sleepers.removeAll { isSetBack || $0.deadline <= date }
+        }
+    }
+
+    private let state: Locked<State>
+
+    /// Creates a clock that shows `now`.
+    public init(now: Date) { state = Locked(State(now: now)) }
+
+    /// The current time.
+    ///
+    /// Setting it makes the clock jump forwards or backwards, as a corrected system clock does. The job does not run
+    /// for the periods in between.
+    public var now: Date {
+        get { state.withLock(\.now) }
+        set { state.withLock { $0.move(to: newValue) } }
+    }
+
+    /// Advances the clock to `date`, stopping at every period and retry on the way until the job has handled it.
+    ///
+    /// The clock moves only while all instances are idle, and the method returns when they are idle at `date`. It
+    /// therefore does not return while a body hangs, or after an instance has stopped. Set ``now`` to move the clock
+    /// while a body is running.
+    ///
+    /// - Parameters:
+    ///   - date: The new time. If it is not after ``now``, the method only waits for the instances to become idle.
+    ///   - instances: The number of running instances, of all jobs that use this clock.
+    /// - Throws: `CancellationError` if the calling task is cancelled.
+    public func advance(to date: Date, instances: Int = 1) async throws {
+        while true {
+            try Task.checkCancellation()
+            let (nextSleeper, isDone) = state.withLock { state -> (Promise<Void>?, Bool) in
+                guard state.sleepers.count >= instances else { return (state.nextSleeper, false) }
+                guard state.now < date else { return (nil, true) }
+                state.move(to: state.sleepers.reduce(date) { min($0, $1.deadline) })
+                return (nil, false)
+            }
+            if isDone { return }
+            _ = await nextSleeper?.valueUnlessCancelled()
+        }
+    }
+
+    /// Returns when ``now`` has reached `date` or is set back.
+    ///
+    /// - Throws: `CancellationError` if the calling task is cancelled first.
+    public func sleep(until date: Date) async throws {
+        let wakeUp = Promise<Void>()
+        state.withLock { state in
+            guard date > state.now else { return _ = wakeUp.resolve(()) }
+            state.sleepers.append((date, wakeUp))
+            state.nextSleeper.resolve(())
+            state.nextSleeper = Promise()
+        }
+        guard await wakeUp.valueUnlessCancelled() == nil else { return }
+        state.withLock { $0.sleepers.removeAll { $0.wakeUp === wakeUp } }
+        throw CancellationError()
+    }
+}

@@ -1,0 +1,47 @@
+#if !WITHOUT_SCHEDULED_JOBS
+import FoundationEssentials
+import Synchronization
+import ZooKeeper
+import ZooKeeperLocks
+
+/// An instance of a job that runs every minute. The znode `PATH-minute` contains the time, and each completion creates
+/// a child of `PATH-runs`.
+struct SharedJob {
+    private struct LeftToOtherInstance: Error {}
+
+    private final class Clock: JobClock {
+        let minute = Atomic(0)
+
+        var now: Date { Date(timeIntervalSince1970: Double(minute.load(ordering: .relaxed)) * 60) }
+
+        func sleep(until date: Date) async throws {
+            while now < date { try await Task.sleep(for: .milliseconds(5)) }
+        }
+    }
+
+    let path: String
+    /// This instance fails in the minutes whose number has this remainder when it is divided by 3.
+    let failingRemainder: Int
+
+    func run(_ client: ZooKeeperClient) async throws {
+        let clock = Clock()
+        let options = ScheduledJob.Options(
+            maximumAttempts: .max, retryDelay: .zero, makesUpMissedPeriod: true, clock: clock)
+        let job = try client.schedule(path, every: .seconds(60), options: options)
+        try await withThrowingTaskGroup { group in
+            group.addTask {
+                for try await change in try client.changes(of: "\(path)-minute") {
+                    clock.minute.store(
+                        Int(String(decoding: change?.data ?? [], as: UTF8.self)) ?? 0, ordering: .relaxed)
+                }
+            }
+            try await job.run { time, _ in
+                let minute = Int(time.timeIntervalSince1970) / 60
+                if minute % 3 == failingRemainder { throw LeftToOtherInstance() }
+                try await client.create("\(path)-runs/\(minute)-", mode: .persistentSequential)
+            }
+            group.cancelAll()
+        }
+    }
+}
+#endif
