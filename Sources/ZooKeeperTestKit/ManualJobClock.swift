@@ -15,15 +15,19 @@ public import Foundation
 public final class ManualJobClock: JobClock {
     private struct State {
         var now: Date
-        var sleepers: [(deadline: Date, wakeUp: Promise<Void>)] = []
+        var sleepers: [(deadline: Date, isInstance: Bool, wakeUp: Promise<Void>)] = []
         /// Resolved when the next task starts to sleep.
         var nextSleeper = Promise<Void>()
 
         mutating func move(to date: Date) {
             let isSetBack = date < now
             now = date
-            for sleeper in sleepers where isSetBack || sleeper.deadline <= date { sleeper.wakeUp.resolve(()) }
-            sleepers.removeAll { isSetBack || $0.deadline <= date }
+            wake { deadline, _ in isSetBack || deadline <= date }
+        }
+
+        mutating func wake(where isDue: (_ deadline: Date, _ isInstance: Bool) -> Bool) {
+            for sleeper in sleepers where isDue(sleeper.deadline, sleeper.isInstance) { sleeper.wakeUp.resolve(()) }
+            sleepers.removeAll { isDue($0.deadline, $0.isInstance) }
         }
     }
 
@@ -44,18 +48,25 @@ public final class ManualJobClock: JobClock {
     /// Advances the clock to `date`, stopping at every period and retry on the way until the job has handled it.
     ///
     /// The clock moves only while all instances are idle, and the method returns when they are idle at `date`. It
-    /// therefore does not return while a body hangs, or after an instance has stopped. Set ``now`` to move the clock
-    /// while a body is running.
+    /// therefore does not return while a body hangs, or after `run` has returned because the schedule has ended. Set
+    /// ``now`` in those cases. The instances handle any earlier pause, resumption or request before the clock moves.
     ///
     /// - Parameters:
     ///   - date: The new time. If it is not after ``now``, the method only waits for the instances to become idle.
     ///   - instances: The number of running instances, of all jobs that use this clock.
     /// - Throws: `CancellationError` if the calling task is cancelled.
     public func advance(to date: Date, instances: Int = 1) async throws {
+        var hasWokenInstances = false
         while true {
             try Task.checkCancellation()
             let (nextSleeper, isDone) = state.withLock { state -> (Promise<Void>?, Bool) in
                 guard state.sleepers.count >= instances else { return (state.nextSleeper, false) }
+                guard hasWokenInstances else {
+                    // The watch event for an operation may still be on its way to an instance.
+                    state.wake { _, isInstance in isInstance }
+                    hasWokenInstances = true
+                    return (nil, false)
+                }
                 guard state.now < date else { return (nil, true) }
                 state.move(to: state.sleepers.reduce(date) { min($0, $1.deadline) })
                 return (nil, false)
@@ -72,7 +83,7 @@ public final class ManualJobClock: JobClock {
         let wakeUp = Promise<Void>()
         state.withLock { state in
             guard date > state.now else { return _ = wakeUp.resolve(()) }
-            state.sleepers.append((date, wakeUp))
+            state.sleepers.append((date, JobSleep.isIdle, wakeUp))
             state.nextSleeper.resolve(())
             state.nextSleeper = Promise()
         }

@@ -39,6 +39,7 @@ import ZooKeeper
             (["run", "--once-per", "day", "--time-zone", "Europe", "/x", "--", "ls"], "no such time zone"),
             (["run", "--once-per", "day", "--skip-exit-code", "256", "/x", "--", "ls"], "from 0 to 255"),
             (["run", "--skip-exit-code", "1", "/x", "--", "ls"], "needs --once-per"),
+            (["job", "run", "--period", "2027-02-30T02:00:00Z", "/x"], "use a time such as"),
             (["job", "run", "--period", "yesterday", "/x"], "use a time such as"),
             (["run", "--once-per", "0", "/x", "--", "ls"], "at least 1s"),
             (["run", "--once-per", "1.5s", "/x", "--", "ls"], "whole number"),

@@ -48,7 +48,10 @@ struct JobRunCommand: CleansUp {
     @OptionGroup var user: UserOption
 
     private static func time(_ text: String) throws -> Date {
-        guard let date = try? Date(text, strategy: .iso8601) else {
+        // The parser would turn 30 February into a day in March.
+        let midnight = text.prefix(10) + "T00:00:00Z"
+        let isDay = (try? Date(String(midnight), strategy: .iso8601))?.milliseconds.timestamp == String(midnight)
+        guard isDay, let date = try? Date(text, strategy: .iso8601) else {
             throw ValidationError("use a time such as 2027-01-31T02:00:00Z or 2027-01-31T03:00:00+01:00")
         }
         return date
@@ -64,10 +67,15 @@ struct JobRunCommand: CleansUp {
     }
 
     private func request(_ control: JobControl, _ status: JobStatus) async throws -> Int32 {
+        guard !status.isExternal else {
+            throw ZklockError(
+                "\(job.path): only zklock run --once-per runs this job, so no instance could receive a request: "
+                    + "run that command line instead")
+        }
         if let current = status.runs.first, current.outcome == .running {
             let text = "the requested run starts after the one that is in progress on \(current.owner)"
             // Without a known instance, a stored request could start a run at any later time.
-            if !wait, status.schedule != nil, !status.isExternal {
+            if !wait, status.schedule != nil {
                 try await control.requestRun(for: period, by: user.name)
                 job.report("\(text); to cancel it, use zklock job withdraw")
                 return 0
@@ -93,9 +101,8 @@ struct JobRunCommand: CleansUp {
     }
 
     private func advice(_ status: JobStatus) -> String {
-        if status.isExternal { return "zklock run --once-per runs this job, so run that command instead" }
-        return status.schedule == nil || status.hasOlderInstance
+        status.schedule == nil || status.hasOlderInstance
             ? "instances of version 0.3.0 ignore requests, so check that a newer one is running"
-            : "check that an instance of the application is running"
+            : "check that an instance of the application is running, and that the job's lock is free"
     }
 }

@@ -10,9 +10,12 @@ enum JobText {
     /// Returns the latest run of each job, as `zklock ls` shows it.
     static func table(_ jobs: [JobSummary]) -> String {
         var rows = [["JOB", "SCHEDULED", "OUTCOME", "ATTEMPT", "DURATION", "LAST SUCCESS", "RUN BY"]]
-        if jobs.contains(where: { $0.run.failure != nil }) { rows[0].append("ERROR") }
+        if jobs.contains(where: { $0.run?.failure != nil }) { rows[0].append("ERROR") }
         for job in jobs {
-            let run = job.run
+            guard let run = job.run else {
+                rows.append([job.path.string, "-", "-", "-", "-", "never", "-"])
+                continue
+            }
             let cells: [String] = [
                 job.path.string, timestamp(run.scheduledTime), run.outcome.rawValue, "\(run.attempt)",
                 run.duration?.brief ?? "-", run.lastSuccess.map(timestamp) ?? "never", "\(run.owner)",
@@ -63,7 +66,7 @@ enum JobText {
             } else if status.isExternal {
                 "no run has started since"
             } else {
-                "check that an instance is running"
+                "check that an instance is running, and that the job's lock is free"
             }
         return "\(timestamp(next)), \((.zero - remaining).brief) ago; \(cause)"
     }
@@ -87,10 +90,12 @@ enum JobText {
 
     // MARK: JSON
 
-    static func line(_ job: JobSummary) -> JSONLine {
+    /// Returns `nil` for a job that has never run, because scripts expect the fields of a run in every line.
+    static func line(_ job: JobSummary) -> JSONLine? {
+        guard let run = job.run else { return nil }
         var line = JSONLine()
         line.add("path", job.path.string)
-        add(job.run, to: &line)
+        add(run, to: &line)
         line.add("paused", job.pause != nil)
         return line
     }

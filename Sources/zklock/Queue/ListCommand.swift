@@ -51,7 +51,7 @@ struct ListCommand: AsyncParsableCommand {
             let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
             Zklock.writeOutput(
                 json
-                    ? jobs.map { JobText.line($0).text + "\n" }.joined()
+                    ? jobs.compactMap(JobText.line).map { $0.text + "\n" }.joined()
                     : (followsTable ? "\n" : "") + JobText.table(jobs))
             for job in jobs where !json {
                 if let pause = job.pause { Zklock.printMessage("\(job.path) was \(JobText.describe(pause))") }
@@ -77,7 +77,7 @@ struct ListCommand: AsyncParsableCommand {
             search = try await client.searchLocks(beneath: path) { [path] count in
                 progress.update("\(path): \(count) znodes scanned")
             }
-        } else if queue.others.contains(QueueSnapshot.jobRecordName) {
+        } else if queue.others.contains(where: QueueSnapshot.jobNodeNames.contains) {
             search.possibleJobs = [path]
         }
         // Scripts treat every line of plain `--json` as a contender or a held lock.

@@ -14,8 +14,8 @@ import ZooKeeperLocks
         let lines = try String(contentsOfFile: "\(directory)/\(file)", encoding: .utf8).split(separator: "\n")
         let line = try #require(lines.first { $0.contains(" run ") && $0.contains("/locks/report") })
         let command = try #require(line.firstRange(of: "/usr/local/bin/zklock").map { line[$0.lowerBound...] })
-        let period = try #require(
-            ["--once-per 1d ", "--once-per day --time-zone Europe/Berlin "].first { command.contains($0) })
+        let period = "--once-per day --time-zone Europe/Berlin "
+        try #require(command.contains(period))
         return command.replacing(period, with: "--once-per 36500d ").description
             .replacing("/usr/local/bin/zklock", with: "\"$ZKLOCK\"")
             .replacing("/usr/local/bin/report", with: "$REPORT")

@@ -85,6 +85,8 @@ import ZooKeeperTestKit
             #expect(
                 paused.status == 122 && paused.output == "" && paused.error.contains("migration"), "\(paused.error)")
             #expect(try await zklock.run(["ls", "/x"]).error.contains("migration"))
+            let request = try await zklock.run(["job", "run", "/x"])
+            #expect(request.status == 125 && request.error.contains("run that command line"), "\(request.error)")
             #expect(try await zklock.run(["job", "resume", "/x"]).status == 0)
 
             let clock = ManualJobClock(now: Date(timeIntervalSince1970: 4_000_000_000))

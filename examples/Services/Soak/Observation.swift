@@ -16,6 +16,8 @@ enum Observation: Codable, Equatable {
     case overloadEnded(grants: Int, failures: Int, failure: String?)
     /// The body of the scheduled job has started. A period is identified by its start in seconds since 1970.
     case jobStarted(period: Int64, token: Int64)
+    /// The instance has stopped, so its last attempt, which was for this period, may not count towards the limit.
+    case jobStopped(period: Int64)
     /// The job's record shows that this attempt completed the period.
     case jobCompleted(period: Int64, attempt: Int)
     /// The worker has released everything, and its open session still owns the znodes in `leftovers`.

@@ -26,6 +26,8 @@ struct ObservationChecker {
     private(set) var statistics = Statistics()
     private var found: [String] = []
     private var jobStarts: [(token: Int64, period: Int64)] = []
+    /// How many attempts of each period were the last ones of their instances.
+    private var jobStops: [Int64: Int] = [:]
     /// The earliest attempt that completed each period.
     private var completions: [Int64: Int] = [:]
 
@@ -54,6 +56,7 @@ struct ObservationChecker {
                 found.append(
                     "\(Paths.overload): \(failures) calls failed in worker \(process), the first with \(failure)")
             case .jobStarted(let period, let token): jobStarts.append((token, period))
+            case .jobStopped(let period): jobStops[period, default: 0] += 1
             case .jobCompleted(let period, let attempt):
                 completions[period] = min(attempt, completions[period] ?? attempt)
                 statistics.completedPeriods = completions.count
@@ -79,7 +82,7 @@ struct ObservationChecker {
             if let attempt = completions[period], starts > attempt {
                 violations.append(
                     "\(Paths.job): period \(period) ran \(starts) times, but attempt \(attempt) completed it")
-            } else if starts > Work.maximumJobAttempts {
+            } else if starts - jobStops[period, default: 0] > Work.maximumJobAttempts {
                 violations.append(
                     "\(Paths.job): period \(period) ran \(starts) times, but the limit is \(Work.maximumJobAttempts)")
             }

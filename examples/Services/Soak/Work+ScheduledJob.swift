@@ -17,7 +17,10 @@ extension Work {
             group.addTask { try await Task.sleep(until: assignment.end) }
             group.addTask {
                 var random = SeededGenerator(seed: seed)
+                var lastPeriod: Int64?
+                defer { if let lastPeriod { journal.write(.jobStopped(period: lastPeriod)) } }
                 try await job.run { time, lease in
+                    lastPeriod = time.period
                     journal.write(.jobStarted(period: time.period, token: lease.fencingToken.rawValue))
                     try await attempt([Paths.job], for: holdLength(&random)) { body in await body(lease) }
                     try Task.checkCancellation()

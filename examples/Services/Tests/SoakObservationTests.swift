@@ -92,6 +92,13 @@ import ZooKeeperTestKit
             ])
     }
 
+    @Test func eachStoppedInstanceAllowsOneMoreAttempt() throws {
+        let checker = try check(
+            .jobStarted(period: 1, token: 10), .jobStopped(period: 1), .jobStarted(period: 1, token: 11),
+            .jobStarted(period: 1, token: 12), .jobStarted(period: 1, token: 13))
+        #expect(checker.violations == [])
+    }
+
     @Test func inspectionReportsTheContendersAndClaimsOfItsOwnSession() async throws {
         let ensemble = MemoryEnsemble()
         try await ensemble.with { other in

@@ -33,7 +33,7 @@ package struct LockSearchResult: Sendable {
     package var locks: [LockSummary] = []
     /// The znodes whose children the client has no permission to list. Locks may be held at or beneath them.
     package var denied: [NodePath] = []
-    /// The znodes that have a child with the name of a job's record.
+    /// The znodes that have a child with the name of one of a job's znodes.
     package var possibleJobs: [NodePath] = []
 
     package init() {}
@@ -75,7 +75,7 @@ private enum LockSearch {
             switch visit.finding {
             case .success(let finding):
                 if let lock = finding.lock { found.locks.append(lock) }
-                if finding.beneath.contains(where: { $0.name == JobRecord.nodeName }) {
+                if finding.beneath.contains(where: { JobStore.nodeNames.contains(String($0.name)) }) {
                     found.possibleJobs.append(visit.path)
                 }
                 pending += finding.beneath

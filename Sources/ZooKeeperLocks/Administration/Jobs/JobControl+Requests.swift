@@ -15,14 +15,15 @@ extension JobControl {
     /// run that has started.
     ///
     /// - Parameters:
-    ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the current period. The run
-    ///     fails without calling the body if no period has started at that time.
+    ///   - scheduledTime: The ``JobRun/scheduledTime`` of the period to run, or `nil` for the current period.
     ///   - user: Who requests the run, in at most 256 bytes. The default is the user who runs this process.
     ///   - startTimeout: How long the instances have to start the run. It begins again when another run ends.
     /// - Returns: The finished run, or `nil` if no instance started it in time. The request is then withdrawn, unless
     ///   a caller of ``requestRun(for:by:)`` shares it.
-    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``, or `nodeExists` if a request
-    ///   for another period is pending.
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path`` or ``withdrawRequest()`` is
+    ///   called, `nodeExists` if a request for another period is pending, or `invalidArgument` if no period has started
+    ///   at `scheduledTime` or the job's own body calls this method. After a connection error, the request may still
+    ///   be pending.
     public func run(for scheduledTime: Date? = nil, by user: String? = nil, startTimeout: Duration = .seconds(30))
         async throws(ZooKeeperError) -> JobRun?
     {
@@ -32,20 +33,28 @@ extension JobControl {
     /// Requests a run as ``run(for:by:startTimeout:)`` does, but returns without waiting.
     ///
     /// The request is stored until an instance starts it, however long that takes, or ``withdrawRequest()`` is called.
+    /// If no period has started at `scheduledTime`, the instance logs that and discards the request.
     public func requestRun(for scheduledTime: Date? = nil, by user: String? = nil) async throws(ZooKeeperError) {
         _ = try await submit(scheduledTime?.milliseconds, owner: owner(user, operation: "run"), isDetached: true)
     }
 
-    /// Withdraws the pending request, if there is one. A caller that is still waiting for the run requests it again.
+    /// Withdraws the pending request, if there is one. A caller that waits for the run gets an error.
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
-    public func withdrawRequest() async throws(ZooKeeperError) { try await change("run") { $0.request = nil } }
+    public func withdrawRequest() async throws(ZooKeeperError) {
+        try await change("run") { control, _ in
+            if let request = control.request { control.reject(request, reason: nil) }
+        }
+    }
 
     /// Requests a run, and returns it when it has started and `isDone` returns `true`.
     package func run(for scheduledTime: Date?, by user: String?, startTimeout: Duration, until isDone: (JobRun) -> Bool)
         async throws(ZooKeeperError) -> JobRun?
     {
         let (scheduled, owner) = (scheduledTime?.milliseconds, try owner(user, operation: "run"))
+        guard EnclosingLeases(of: client).heldByCurrentTask.leases(on: path).isEmpty else {
+            throw error(.invalidArgument, "run", "the job's own body would wait for itself; use requestRun instead")
+        }
         var number = try await submit(scheduled, owner: owner, isDetached: false)
         var deadline: ContinuousClock.Instant? = .now + startTimeout.bounded
         while true {
@@ -54,14 +63,20 @@ extension JobControl {
                 let watches = [try await store.watchControl().watch, try await client.childrenAndWatch(path).watch]
                 let (state, runs) = try await store.readRuns()
                 guard let control = state.control.value else { throw missingJob("run") }
-                if control.startedRequests >= number {
-                    let run = try run(ofRequest: number, for: scheduled, in: state, runs)
-                    if isDone(run) { return run }
+                if let index = state.attempts.reversed().map(\.request).firstIndex(where: {
+                    $0.matches(number, scheduled)
+                }) {
+                    if isDone(runs[index]) { return runs[index] }
                     deadline = nil
+                } else if let rejection = control.rejection, Optional(rejection.request).matches(number, scheduled) {
+                    throw rejection.reason.map { error(.invalidArgument, "run", $0) }
+                        ?? error(.noNode, "run", "the request was withdrawn")
+                } else if state.hasTaken(number, for: scheduled) {
+                    throw error(.noNode, "run", "the run is no longer in the job's history; check the instances' logs")
                 } else if let deadline, ContinuousClock.now >= deadline, runs.first?.outcome != .running {
                     if try await withdraw(number, for: scheduled) { return nil }
                     continue
-                } else if control.request == nil || control.request?.scheduled != scheduled {
+                } else if !control.request.matches(number, scheduled) {
                     number = try await submit(scheduled, owner: owner, isDetached: false, number: number)
                     continue
                 } else {
@@ -92,11 +107,11 @@ extension JobControl {
         let submission = Task.detached { () async -> Result<Int64, ZooKeeperError> in
             var number = number
             do throws(ZooKeeperError) {
-                try await change("run") { control throws(ZooKeeperError) in
+                try await change("run") { control, state throws(ZooKeeperError) in
                     // A run that has started since the first read serves this caller too.
-                    let own = number ?? control.startedRequests + 1
+                    if let number, state.hasTaken(number, for: scheduled) { return }
+                    let own = control.takenRequests + 1
                     number = own
-                    guard control.startedRequests < own else { return }
                     var request =
                         control.request
                         ?? JobRequest(number: own, owner: owner, scheduled: scheduled, isDetached: false)
@@ -119,25 +134,13 @@ extension JobControl {
     /// Withdraws a request unless another caller relies on it, and returns `false` if an instance has started it.
     private func withdraw(_ number: Int64, for scheduled: Int64?) async throws(ZooKeeperError) -> Bool {
         var isStarted = false
-        try await change("run") { control in
-            isStarted = control.startedRequests >= number
-            guard !isStarted, let request = control.request, request.scheduled == scheduled else { return }
-            if !request.isDetached { control.request = nil }
+        try await change("run") { control, state in
+            isStarted = state.hasTaken(number, for: scheduled)
+            if control.request.matches(number, scheduled), control.request?.isDetached == false {
+                control.request = nil
+            }
         }
         return !isStarted
-    }
-
-    private func run(ofRequest number: Int64, for scheduled: Int64?, in state: JobState, _ runs: [JobRun])
-        throws(ZooKeeperError) -> JobRun
-    {
-        let match = zip(state.attempts.reversed(), runs).first { attempt, _ in
-            attempt.request?.number == number && attempt.request?.scheduled == scheduled
-        }
-        guard let match else {
-            throw error(
-                .noNode, "run", "the requested run is no longer in the job's history; check the instances' logs")
-        }
-        return match.1
     }
 
     private static func wait(forAnyOf watches: [Watch], until deadline: ContinuousClock.Instant?) async {
@@ -147,5 +150,21 @@ extension JobControl {
             await group.next()
             group.cancelAll()
         }
+    }
+}
+
+extension JobRequest? {
+    /// A number alone does not identify a request, because it is used again after a conflict or a withdrawal.
+    fileprivate func matches(_ number: Int64, _ scheduled: Int64?) -> Bool {
+        self?.number == number && self?.scheduled == scheduled
+    }
+}
+
+extension JobState {
+    /// Returns whether an instance has started or rejected the request. One that has left the history is assumed to match.
+    fileprivate func hasTaken(_ number: Int64, for scheduled: Int64?) -> Bool {
+        let known = attempts.map(\.request) + [control.value?.rejection?.request]
+        return control.value?.takenRequests ?? 0 >= number
+            && known.allSatisfy { $0?.number != number || $0.matches(number, scheduled) }
     }
 }

@@ -41,7 +41,7 @@ public struct JobControl: Sendable {
     public func pause(reason: String, by user: String? = nil) async throws(ZooKeeperError) {
         try check(reason, named: "reason", limit: 1024, operation: "pause")
         let pause = JobControlRecord.Pause(owner: try owner(user, operation: "pause"), reason: reason)
-        try await change("pause") { $0.pause = pause }
+        try await change("pause") { control, _ in control.pause = pause }
     }
 
     /// Ends a pause. It has no effect if the job is not paused.
@@ -49,7 +49,9 @@ public struct JobControl: Sendable {
     /// A period that began during the pause counts as missed; see ``ScheduledJob/Options/makesUpMissedPeriod``.
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
-    public func resume() async throws(ZooKeeperError) { try await change("resume") { $0.pause = nil } }
+    public func resume() async throws(ZooKeeperError) {
+        try await change("resume") { control, _ in control.pause = nil }
+    }
 
     /// Deletes the job's record, history, pause and pending request. It has no effect if there is no job at ``path``.
     ///
@@ -83,7 +85,7 @@ public struct JobControl: Sendable {
     }
 
     /// Changes the control znode. `change` is called again after a conflict or a lost response.
-    func change(_ operation: String, _ change: (inout JobControlRecord) throws(ZooKeeperError) -> Void)
+    func change(_ operation: String, _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void)
         async throws(ZooKeeperError)
     {
         try await repeating { () async throws(ZooKeeperError) in
@@ -93,15 +95,9 @@ public struct JobControl: Sendable {
             guard state.exists else { throw missingJob(operation) }
             let old = state.control.value ?? JobControlRecord()
             var new = old
-            try change(&new)
+            try change(&new, state)
             guard new != old else { return true }
-            // Version 0.3.0 does not create the control znode, and the job's instances must be able to use it.
-            var acl: [ACL] = []
-            if state.control.version == nil, case let node = store.node(of: JobRecord.self) {
-                acl = try await client.acl(of: node).acl
-                try acl.checkHashes(of: node)
-            }
-            return try await store.replace(state.control, with: new, acl: acl)
+            return try await store.replace(state.control, with: new, acl: nil)
         }
     }
 

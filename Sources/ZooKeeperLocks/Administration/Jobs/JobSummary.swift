@@ -3,13 +3,12 @@ package import ZooKeeper
 /// A scheduled job and its latest run, for `zklock`.
 package struct JobSummary: Sendable {
     package let path: NodePath
-    package let run: JobRun
+    /// `nil` if the job has never run.
+    package let run: JobRun?
     package let pause: JobStatus.Pause?
 }
 
 extension QueueSnapshot {
-    /// The name of the child znode that contains the record of a scheduled job.
-    package static var jobRecordName: String { JobRecord.nodeName }
     /// The names of all child znodes of a scheduled job.
     package static var jobNodeNames: [String] { JobStore.nodeNames }
 }
@@ -25,8 +24,8 @@ extension ZooKeeperClient {
         var jobs: [JobSummary] = []
         for path in paths {
             do {
-                guard let status = try await jobControl(path).status(), let run = status.runs.first else { continue }
-                jobs.append(JobSummary(path: path, run: run, pause: status.pause))
+                guard let status = try await jobControl(path).status() else { continue }
+                jobs.append(JobSummary(path: path, run: status.runs.first, pause: status.pause))
             } catch {
                 if error.code == .invalidArgument { onUnknownRecord(error) }
                 guard [.invalidArgument, .invalidPath, .notAuthorized, .noNode].contains(error.code) else {

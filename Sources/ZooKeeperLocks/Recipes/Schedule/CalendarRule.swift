@@ -90,6 +90,6 @@ struct CalendarRule: Sendable {
         }
         let values = fields.compactMap { name, value in value.map { "\(name) \($0)" } }
         let system = calendar.identifier == .gregorian ? "" : " (\(calendar.identifier) calendar)"
-        return "\(values.joined(separator: ", ")) \(zone)\(system)"
+        return "\(values.isEmpty ? "no components" : values.joined(separator: ", ")) \(zone)\(system)"
     }
 }

@@ -17,6 +17,11 @@ public protocol JobClock: Sendable {
     func sleep(until date: Date) async throws
 }
 
+package enum JobSleep {
+    /// Whether the task that sleeps on a clock is an idle instance, which reads the job again if it is woken early.
+    @TaskLocal package static var isIdle = false
+}
+
 struct SystemJobClock: JobClock {
     var now: Date { Date() }
 

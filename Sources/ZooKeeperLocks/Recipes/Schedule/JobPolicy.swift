@@ -4,9 +4,8 @@ import ZooKeeper
 struct JobPolicy: Sendable {
     enum Decision: Equatable {
         /// Run the period. An instance that does not hold the lock acquires it, and decides again.
-        case run(JobPeriod)
-        /// Like `run`, for a period that the request chooses.
-        case serve(JobRequest)
+        case run(JobPeriod, request: JobRequest? = nil)
+        case reject(JobRequest, reason: String)
         /// Wait until this time, or until the control znode changes. `nil` if the schedule has no more dates.
         case wait(until: Int64?)
     }
@@ -22,6 +21,7 @@ struct JobPolicy: Sendable {
     private var retry: (holder: String, time: Int64)?
     /// A period that needs no further attempt, even if the job's record is deleted.
     private var finishedPeriod: Int64?
+    private var hasControl = false
     /// Until this time, the instance's clock is known to be wrong.
     private var wrongUntil: Int64?
     /// The latest attempt that was found without an outcome while this instance held the lock.
@@ -49,11 +49,17 @@ struct JobPolicy: Sendable {
     ) -> Decision {
         let period = schedule.period(containing: now)
         accountForPeriods(before: period, at: now, record: record, control: control, since: since)
+        // Removing a job also deletes its pause and its failed attempts, which must not start a run.
+        if hasControl, control == nil {
+            finishedPeriod = period?.start
+            notices.append(.removed)
+        }
+        hasControl = control != nil
         if let pause = control?.pause {
             if activeSince != nil { notices.append(.paused(pause)) }
             activeSince = nil
         } else if activeSince == nil {
-            notices.append(.resumed)
+            if hasControl { notices.append(.resumed) }
             activeSince = now
         }
         if holdsLock, let record, record.outcome == .running, interruptedHolder != record.holder {
@@ -61,9 +67,18 @@ struct JobPolicy: Sendable {
             notices.append(.interrupted(record, isLast: record.countedAttempts >= options.maximumAttempts))
         }
         if let wrongUntil, now < wrongUntil { return .wait(until: wrongUntil) }
-        if let request = control?.request { return .serve(request) }
+        if let request = control?.request { return decide(request, in: period, at: now) }
         guard let period else { return .wait(until: schedule.next(after: now)) }
         return decide(period, at: now, record: record, since: since)
+    }
+
+    private func decide(_ request: JobRequest, in current: JobPeriod?, at now: Int64) -> Decision {
+        if let reason = request.scheduled.flatMap({ schedule.problem(requesting: $0, at: now) }) {
+            return .reject(request, reason: reason)
+        }
+        // Before the schedule's first date, a run gets the current time.
+        let start = request.scheduled ?? current?.start ?? now
+        return .run(JobPeriod(start: start, end: schedule.next(after: start)), request: request)
     }
 
     private mutating func decide(_ period: JobPeriod, at now: Int64, record: JobRecord?, since: Int64?) -> Decision {

@@ -11,6 +11,7 @@ enum JobNotice: Equatable, Sendable {
     case interrupted(JobRecord, isLast: Bool)
     case paused(JobControlRecord.Pause)
     case resumed
+    case removed
     case recordIsAhead(String)
     case scheduleChanged(from: String)
     case schedulesDiffer(other: String)
@@ -37,6 +38,8 @@ struct JobReporter: Sendable {
                 .notice, "a scheduled job is paused",
                 ["zookeeper.job.owner": "\(pause.owner)", "zookeeper.job.reason": "\(pause.reason.sanitized)"])
         case .resumed: log(.notice, "a scheduled job was resumed")
+        case .removed:
+            log(.warning, "a scheduled job was removed, but this instance will create it again in its next period")
         case .recordIsAhead(let warning): log(.warning, "\(warning)")
         case .scheduleChanged(let previous):
             log(.notice, "a job's schedule changes from '\(previous.sanitized)' to '\(job.schedule.summary)'")
@@ -54,7 +57,7 @@ struct JobReporter: Sendable {
         metrics.countSkipped(count, reason)
         let message: Logger.Message =
             switch reason {
-            case .missed: "a scheduled job missed a period, because no instance was available to run it"
+            case .missed: "a scheduled job missed a period, because no instance was running or its lock was not free"
             case .late: "a scheduled job skipped a period, because it is later than maximumLateness allows"
             case .paused: "a scheduled job skipped a period, because it is paused"
             }

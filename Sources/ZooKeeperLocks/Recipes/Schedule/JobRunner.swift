@@ -57,16 +57,25 @@ struct JobRunner {
         // unnecessary wait for the lock, or to a retry being left to the other instances.
         let (control, watch, record) = try await read()
         let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
-        guard try await publish(timetable, in: control) else { return true }
-        guard case .wait(let time) = decision else {
+        switch decision {
+        case .run:
             try await job.lock.withLock(isolation: isolation, file: origin.file, line: origin.line) { lease in
                 try await attemptIfDue(holding: lease, body)
             }
-            return true
+        case .reject(let request, let reason):
+            guard try await change(control, { $0.reject(request, reason: reason) }) else { break }
+            reporter.log(.warning, "a requested run was rejected: \(reason)")
+        case .wait(let time):
+            // After a conflict, the watch ends the sleep immediately.
+            if timetables.needsPublishing(timetable, over: control.value?.timetable),
+                try await change(control, { $0.timetable = timetable })
+            {
+                timetables.recordPublished(timetable)
+            }
+            guard time != nil || outlivesSchedule else { return false }
+            let limit = watch == nil ? now + Self.pollingInterval : .max
+            await sleep(until: min(time ?? now + 86_400_000, limit), orChangeOf: watch)
         }
-        guard time != nil || outlivesSchedule else { return false }
-        let limit = watch == nil ? now + Self.pollingInterval : .max
-        await sleep(until: min(time ?? now + 86_400_000, limit), orChangeOf: watch)
         return true
     }
 
@@ -103,19 +112,15 @@ struct JobRunner {
         return now
     }
 
-    /// Publishes the timetable if that is due, and returns whether `control` is still up to date.
-    private mutating func publish(_ timetable: JobTimetable, in control: Stored<JobControlRecord>)
+    /// Changes the control znode, and returns `false` if another client has changed it first.
+    private func change(_ control: Stored<JobControlRecord>, _ change: (inout JobControlRecord) -> Void)
         async throws(LockError) -> Bool
     {
-        guard timetables.needsPublishing(timetable, over: control.value?.timetable) else { return true }
         var new = control.value ?? JobControlRecord()
-        new.timetable = timetable
-        let isWritten = try await RetryDeadline.unlimited.perform(on: job.path) {
-            [store, job] () async throws(ZooKeeperError) in
+        change(&new)
+        return try await RetryDeadline.unlimited.perform(on: job.path) { () async throws(ZooKeeperError) in
             try await store.replace(control, with: new, acl: job.options.acl)
         }
-        if isWritten { timetables.recordPublished(timetable) }
-        return false
     }
 
     /// Decides again, because the wait for the lock may have lasted into another period, and makes the attempt.
@@ -126,27 +131,22 @@ struct JobRunner {
         defer { limit?.cancel() }
         while !isStopping {
             let state = try await job.ledger.read(holding: lease)
-            let (decision, _, now) = decide(state.record.value, state.control.value, holdsLock: true)
-            var (period, request, rejection): (JobPeriod, JobRequest?, String?)
-            switch decision {
-            case .wait: return
-            case .run(let due): (period, request, rejection) = (due, nil, nil)
-            case .serve(let pending):
-                request = pending
-                (period, rejection) = job.schedule.period(requestedFor: pending.scheduled, at: now)
-            }
+            let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
+            guard case .run(let period, let request) = decision else { return }
+            let publishes =
+                request == nil && timetables.needsPublishing(timetable, over: state.control.value?.timetable)
             let attempt: JobLedger.Attempt?
             do {
                 attempt = try await job.ledger.begin(
-                    period, request: request, in: state, at: now,
-                    checksClock: job.options.clock == nil && rejection == nil, holding: lease)
+                    period, request: request, timetable: publishes ? timetable : nil, in: state, at: now,
+                    checksClock: job.options.clock == nil, holding: lease)
             } catch let error as JobLedger.ClockError {
                 reporter.log(
                     .error, "a scheduled job was skipped because of a wrong clock", ["zookeeper.error": "\(error)"])
                 return policy.recordWrongClock(at: now)
             }
             guard let attempt else { continue }
-            if let rejection { return try await job.ledger.finish(attempt, failure: rejection, holding: lease) }
+            if publishes { timetables.recordPublished(timetable) }
             return try await run(attempt, in: period, holding: lease, body)
         }
     }
@@ -199,7 +199,7 @@ struct JobRunner {
         defer { stopObserving() }
         await withDiscardingTaskGroup { group in
             group.addTask { [clock = job.options.clock ?? SystemJobClock()] in
-                try? await clock.sleep(until: Date(milliseconds: time))
+                try? await JobSleep.$isIdle.withValue(true) { try await clock.sleep(until: Date(milliseconds: time)) }
                 wakeUp.resolve(())
             }
             if let watch {

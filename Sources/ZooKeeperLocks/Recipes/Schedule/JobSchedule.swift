@@ -76,18 +76,11 @@ public struct JobSchedule: Sendable {
     /// Returns whether a period starts at `time`.
     func contains(_ time: Int64) -> Bool { next(after: time - 1) == time }
 
-    /// Returns the period for a requested run, and the reason if it cannot run.
-    ///
-    /// - Parameter time: The start of the period, or `nil` for the current period.
-    func period(requestedFor time: Int64?, at now: Int64) -> (period: JobPeriod, rejection: String?) {
-        // Before the schedule's first date, a run gets the current time.
-        guard let time else { return (period(containing: now) ?? JobPeriod(start: now, end: next(after: now)), nil) }
-        let requested = JobPeriod(start: time, end: next(after: time))
-        guard time > now || !contains(time) else { return (requested, nil) }
-        let advice = period(containing: min(time, now)).map {
-            "; the period before it started at \($0.start.timestamp)"
-        }
-        return (requested, "not run, because no period of this job has started at \(time.timestamp)\(advice ?? "")")
+    /// Returns why a run cannot be requested for `time`, or `nil` if a period has started then.
+    func problem(requesting time: Int64, at now: Int64) -> String? {
+        guard time > now || !contains(time) else { return nil }
+        let advice = period(containing: min(time, now)).map { "; the latest one before that is \($0.start.timestamp)" }
+        return "no period of this job has started at \(time.timestamp)\(advice ?? "")"
     }
 
     /// Returns the period that contains `time`, or `nil` if none has started in the last 100 years.

@@ -99,7 +99,8 @@ public struct ScheduledJob: Sendable {
         let now = (options.clock?.now ?? Date()).milliseconds
         var problem = schedule.problem ?? options.problem
         if problem == nil, schedule.next(after: now) == nil, schedule.period(containing: now) == nil {
-            problem = "the schedule has no dates (\(schedule.summary)); check that such a date exists"
+            problem =
+                "the schedule has no dates (\(schedule.summary)); check that such a date exists, and that no component is negative"
         }
         if let problem { throw ZooKeeperError(.invalidArgument, operation: "schedule", path: path, detail: problem) }
         // The lock's own limit uses real time, so the runner applies the limit for another clock.

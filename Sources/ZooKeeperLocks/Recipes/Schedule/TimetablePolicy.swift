@@ -25,6 +25,9 @@ struct TimetablePolicy: Sendable {
     }
 
     /// Returns whether to write `timetable`. Instances that disagree overwrite each other only once in each period.
+    ///
+    /// Publish it only when the current period has been attempted or skipped. An instance that starts later relies on
+    /// that when it reports missed periods.
     mutating func needsPublishing(_ timetable: JobTimetable, over stored: JobTimetable?) -> Bool {
         if timetable == stored { published = timetable }
         return published == nil || published?.next != timetable.next

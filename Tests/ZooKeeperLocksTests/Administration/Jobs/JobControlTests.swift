@@ -12,7 +12,8 @@ import ZooKeeperTestKit
     private let long = Duration.seconds(3600)
 
     @Test func requestedRunCompletesAFailedPeriod() async throws {
-        try await job.operate(work: { if $0 <= 3 { throw JobFixture.Failure() } }) { control in
+        let work: @Sendable (Int) throws -> Void = { if $0 <= 3 { throw JobFixture.Failure() } }
+        try await job.operate(work: work) { control in
             try await job.clock.advance(to: january(5, 9))
             let run = try #require(try await control.run(by: "operator", startTimeout: long))
             #expect(run.outcome == .succeeded && run.attempt == 4 && run.requestedBy?.label == "operator")
@@ -42,14 +43,16 @@ import ZooKeeperTestKit
     }
 
     @Test func earlierPeriodRunsOnRequestWithoutReopeningTheCurrentOne() async throws {
-        try await job.operate(.init(maximumAttempts: 1), work: { if $0 == 1 { throw JobFixture.Failure() } }) {
+        let work: @Sendable (Int) throws -> Void = { if $0 == 1 { throw JobFixture.Failure() } }
+        try await job.operate(.init(maximumAttempts: 1), work: work) {
             control in
             try await job.clock.advance(to: january(6, 9))
             let run = try await control.run(for: january(5, 2), startTimeout: long)
             #expect(run?.outcome == .succeeded && run?.attempt == 2 && run?.lastSuccess == january(6, 2))
             for time in [january(5, 3), january(7, 2)] {
-                #expect(try await control.run(for: time, startTimeout: long)?.failure?.contains("not run") == true)
+                await expect(.invalidArgument) { try await control.run(for: time, startTimeout: long) }
             }
+            #expect(try await job.lastRun() == run)
         }
         try await job.run(until: january(7, 3), .init(makesUpMissedPeriod: true))
         #expect(job.periods.all == [5, 6, 5, 7].map { january($0, 2) })
@@ -93,6 +96,11 @@ import ZooKeeperTestKit
             await expect(.cancelled) { try await waiting.value }
             #expect(try await control.status()?.request == nil)
 
+            let withdrawn = Task { try await control.run(startTimeout: long) }
+            try await waitUntil { try await control.status()?.request != nil }
+            try await control.withdrawRequest()
+            await expect(.noNode) { try await withdrawn.value }
+
             // A caller that does not wait keeps the request.
             try await control.requestRun()
             #expect(try await control.run(startTimeout: .milliseconds(20)) == nil)
@@ -101,6 +109,48 @@ import ZooKeeperTestKit
         }
         try await job.run(until: january(5, 4))
         #expect(job.periods.all.count == 1)
+    }
+
+    @Test func eachRequestRunsOnceDespiteLostResponses() async throws {
+        let instance = try await job.start()
+        try await job.clock.advance(to: january(5, 1))
+        try await job.ensemble.with { client in
+            for round in 0..<12 {
+                async let run = client.jobControl(job.path).run(startTimeout: long)
+                // Each round trip of this client moves the loss to a later step of the caller or the instance.
+                try await job.ensemble.with { for _ in 0..<2 * round { _ = try await $0.exists(job.path) } }
+                for victim in [client, instance.client] { try await job.ensemble.dropNextReply(of: victim) }
+                #expect(try await run?.outcome == .succeeded)
+                #expect(job.periods.all.count == round + 1)
+            }
+        }
+        try await instance.stop()
+    }
+
+    @Test func advancingTheClockWaitsForAnEarlierRequest() async throws {
+        try await job.operate { control in
+            for count in 1...30 {
+                try await control.requestRun()
+                try await job.clock.advance(to: job.clock.now)
+                try #require(job.periods.all.count == count)
+            }
+        }
+    }
+
+    @Test func bodyCannotWaitForARunOfItsOwnJob() async throws {
+        try await job.ensemble.with { client in
+            let options = ScheduledJob.Options(makesUpMissedPeriod: true, clock: job.clock)
+            let once = try client.schedule(job.path, on: .dates { _ in [january(1, 0)] }, options: options)
+            try await once.run { _, _ in await expect(.invalidArgument) { try await once.control.run() } }
+            #expect(try await once.lastRun()?.outcome == .succeeded)
+        }
+    }
+
+    @Test func jobThatHasNeverRunIsListed() async throws {
+        try await job.operate { control in
+            let found = try await control.client.searchLocks(beneath: .root) { _ in }.possibleJobs
+            #expect(try await control.client.jobs(at: found) { _ in }.map(\.path) == [job.path])
+        }
     }
 
     @Test func waitingCallerLearnsThatTheRunnerCrashed() async throws {
@@ -125,7 +175,6 @@ import ZooKeeperTestKit
             #expect(pause?.reason == "migration" && pause?.owner.label == "operator")
             #expect(try await control.run(for: january(5, 2), startTimeout: long)?.outcome == .succeeded)
             try await control.resume()
-            _ = try await job.log.line(containing: "was resumed")
             try await job.clock.advance(to: january(7, 9))
         }
         #expect(job.periods.all == (makesUp ? [5, 6, 7] : [5, 7]).map { january($0, 2) })
@@ -172,12 +221,34 @@ import ZooKeeperTestKit
         #expect(job.periods.all == [january(5, 2), january(6, 2)])
     }
 
-    @Test func pauseOfAnOlderVersionsJobGetsTheACLOfItsRecord() async throws {
+    @Test func removingAPausedJobDoesNotStartARun() async throws {
+        job.clock.now = january(5, 2)
+        try await job.operate(.init(makesUpMissedPeriod: true)) { control in
+            try await control.pause(reason: "")
+            try await job.clock.advance(to: january(6, 9))
+            try await control.remove()
+            try await job.clock.advance(to: january(6, 10))
+        }
+        #expect(job.periods.all == [january(5, 2)])
+    }
+
+    @Test func jobNeedsNoPermissionOnTheParentOfItsPath() async throws {
+        try await job.ensemble.with { client in
+            try await client.createIfMissing(job.path)
+            try await client.setACL([ACL(.read, scheme: "world", id: "anyone")], of: "/jobs")
+        }
+        try await job.run(until: january(5, 3))
+        #expect(job.periods.all == [january(5, 2)])
+    }
+
+    @Test func newZnodesOfAnOlderVersionsJobGetTheACLOfItsRecord() async throws {
         let acl = [ACL([.read, .write], scheme: "world", id: "anyone")]
         try await job.storeRecordOfOlderVersion(for: january(4, 2), acl: acl)
         try await job.ensemble.with { client in
             try await client.jobControl(job.path).pause(reason: "")
-            #expect(try await client.acl(of: job.path.appending("schedule-control")).acl == acl)
+            try await client.jobControl(job.path).resume()
+            try await job.run(until: january(5, 3))
+            for name in JobStore.nodeNames { #expect(try await client.acl(of: job.path.appending(name)).acl == acl) }
             await expect(.dataTooLarge) {
                 try await client.jobControl(job.path).pause(reason: String(repeating: "x", count: 1025))
             }

@@ -67,6 +67,38 @@ import MetricsTestKit
         #expect(await job.lines(containing: "missed a period").map { $0.contains("2027-01-06T02") } == [true])
     }
 
+    @Test func periodIsLoggedIfItsInstanceStopsWhileWaitingForTheLock() async throws {
+        let job = JobFixture(at: january(5, 1))
+        let instance = try await job.start()
+        try await job.clock.advance(to: january(5, 1))
+        try await job.ensemble.with { client in
+            try await client.lock(job.path).withLock { _ in
+                job.clock.now = january(5, 2)
+                try await waitUntil { try await client.queue(of: job.path).entries.count == 2 }
+                try await instance.stop()
+            }
+        }
+        job.clock.now = january(5, 3)
+        try await job.run(until: january(5, 4))
+        #expect(await job.lines(containing: "missed a period").count == 1)
+    }
+
+    @Test func jobRunsEvenIfEveryRequestOutlastsAPeriod() async throws {
+        /// Advances by one period each time it is read.
+        struct RacingClock: JobClock {
+            let readings = TestSupport.Counter()
+            var now: Date { january(5, 0, readings.add()) }
+            func sleep(until date: Date) async throws {}
+        }
+        try await MemoryEnsemble().with(.quiet("memory:2181")) { client in
+            let hasRun = Promise<Void>()
+            let job = try client.schedule("/job", every: .seconds(60), options: .init(clock: RacingClock()))
+            let instance = Task { try await job.run { _, _ in hasRun.resolve(()) } }
+            defer { instance.cancel() }
+            try await within(.seconds(60)) { try #require(await hasRun.valueUnlessCancelled()) }
+        }
+    }
+
     @Test func scheduleOfAnOlderVersionsRecordIsNotMadeUpAfterItMoves() async throws {
         let job = JobFixture(at: january(5, 15))
         try await job.storeRecordOfOlderVersion(for: january(5, 1))

@@ -5,6 +5,12 @@ struct JobControlRecord: JobData {
         var reason: String
     }
 
+    struct Rejection: Hashable, Sendable, Codable {
+        var request: JobRequest
+        /// Why an instance has rejected the request, or `nil` if an operator has withdrawn it.
+        var reason: String?
+    }
+
     static let nodeName = "schedule-control"
 
     private var format = Self.currentFormat
@@ -12,11 +18,20 @@ struct JobControlRecord: JobData {
     var pause: Pause?
     /// The request that no instance has started yet.
     var request: JobRequest?
-    /// The number of the latest request that an instance has started.
-    var startedRequests: Int64 = 0
+    /// The number of the latest request that has been started or rejected.
+    private(set) var takenRequests: Int64 = 0
+    /// The latest request that will not run, for the callers that wait for it.
+    private(set) var rejection: Rejection?
 
     var numbers: [Int64?] {
-        [timetable?.next, timetable?.since, request?.number, request?.scheduled, startedRequests]
+        [timetable?.next, timetable?.since, request?.number, request?.scheduled, takenRequests]
+    }
+
+    mutating func take(_ request: JobRequest) { (self.request, takenRequests) = (nil, request.number) }
+
+    mutating func reject(_ request: JobRequest, reason: String?) {
+        take(request)
+        rejection = Rejection(request: request, reason: reason)
     }
 }
 

@@ -130,10 +130,9 @@ package struct JobLedger: Sendable {
     /// Creates an empty znode. If another client has written it meanwhile, the next transaction fails on its version.
     private func createIfMissing<Value>(_ stored: inout Stored<Value>) async throws(ZooKeeperError) {
         guard stored.version == nil else { return }
-        let node = store.node(of: Value.self)
-        try await client.createIfMissing(node, acl: acl)
+        try await store.create(Value.self, acl: acl)
         // A znode that was created with data has version 0 too.
-        stored.version = try await client.exists(node)?.dataLength == 0 ? 0 : .max
+        stored.version = try await client.exists(store.node(of: Value.self))?.dataLength == 0 ? 0 : .max
     }
 
     /// Writes the record without changing it, because only the response to a write shows the leader's time.

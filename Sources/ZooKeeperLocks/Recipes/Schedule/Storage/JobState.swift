@@ -23,8 +23,7 @@ struct JobState: Sendable {
         attempt.counted = (samePeriod?.countedAttempts ?? 0) + (request == nil ? 1 : 0)
         attempt.request = request
         if let request {
-            control.value?.request = nil
-            control.value?.startedRequests = request.number
+            control.value?.take(request)
         } else {
             record.value = attempt
         }

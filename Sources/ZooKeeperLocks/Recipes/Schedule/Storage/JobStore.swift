@@ -44,22 +44,49 @@ struct JobStore: Sendable {
 
     /// Writes the control znode, and returns `false` if another client has changed it since `old` was read.
     ///
-    /// - Parameter acl: The ACL for the znode and the job's path, if they have to be created.
-    func replace(_ old: Stored<JobControlRecord>, with new: JobControlRecord, acl: [ACL]) async throws(ZooKeeperError)
+    /// - Parameter acl: The ACL of a new job; see ``create(_:data:acl:)``.
+    @discardableResult
+    func replace(_ old: Stored<JobControlRecord>, with new: JobControlRecord, acl: [ACL]?) async throws(ZooKeeperError)
         -> Bool
     {
-        let node = node(of: JobControlRecord.self)
+        guard let version = old.version else {
+            return try await create(JobControlRecord.self, data: new.data, acl: acl)
+        }
         do throws(ZooKeeperError) {
-            if let version = old.version {
-                try await client.set(node, data: new.data, version: version)
-            } else {
-                try await client.ensureExists(path, acl: acl)
-                try await client.create(node, data: new.data, acl: acl)
-            }
+            try await client.set(node(of: JobControlRecord.self), data: new.data, version: version)
             return true
         } catch {
-            guard [.badVersion, .noNode, .nodeExists].contains(error.code) else { throw error }
+            guard error.code == .badVersion || error.code == .noNode else { throw error }
             return false
+        }
+    }
+
+    /// Creates one of the job's znodes, and returns `false` if it already exists.
+    ///
+    /// The znode gets the ACL of the job's record, so that an operator or a cron line that is the first to need it
+    /// neither opens the job to other clients nor locks its instances out.
+    ///
+    /// - Parameter acl: The ACL to use if there is no record or its ACL cannot be read, or `nil` to throw then.
+    @discardableResult
+    func create(_ type: (some JobData).Type, data: [UInt8] = [], acl: [ACL]?) async throws(ZooKeeperError) -> Bool {
+        var chosen: [ACL]
+        do throws(ZooKeeperError) {
+            chosen = try await client.acl(of: node(of: JobRecord.self)).acl
+            try chosen.checkHashes(of: node(of: JobRecord.self))
+        } catch {
+            guard let acl, error.code == .noNode || error.code == .notAuthorized else { throw error }
+            chosen = acl
+        }
+        while true {
+            do throws(ZooKeeperError) {
+                try await client.create(node(of: type), data: data, acl: chosen)
+                return true
+            } catch {
+                if error.code == .nodeExists { return false }
+                guard error.code == .noNode else { throw error }
+            }
+            // Only now, because this needs a permission on the parent even if the path exists.
+            try await client.ensureExists(path, acl: chosen)
         }
     }
 }
