@@ -111,6 +111,20 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func leaseThatWasReleasedAfterItsExpiryIsNotExtendedWithItsSession() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .milliseconds(500))
+        try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(2))) { client in
+            let lease = try await client.lock("/x").acquire()
+            let end = try await ensemble.whilePaused {
+                try await waitUntil { !lease.isHeld && lease.validUntil <= .now }
+                lease.holder.requestRelease()
+                return lease.validUntil
+            }
+            try await client.lock("/x").withLock { _ in }
+            #expect(lease.validUntil == end)
+        }
+    }
+
     /// The job's body has returned, and the lease ends while the client waits to record that.
     @Test(arguments: [nil, Duration.seconds(2)])
     func jobIsNotReportedWhileItsOutcomeIsRecorded(maximumHold: Duration?) async throws {

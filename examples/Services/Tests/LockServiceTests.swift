@@ -32,7 +32,7 @@ import Testing
     @Test func claimRequiresItsSecretAndExpiresWithoutRenewal() async throws {
         try await Example("lock-service").serving(["--port", "0"]) { instances in
             let locks = instances.map { $0 + "/v1/locks/tea" }
-            var first = try await Self.send(.POST, locks[0] + "/claims", body: #"{"owner": "Ann", "lifetime": 1}"#)
+            var first = try await Self.send(.POST, locks[0] + "/claims", body: #"{"owner": "Ann", "lifetime": 300}"#)
             #expect(first.status == 201)
             let claim = try #require(first.decoded?.claim)
             let secret = try #require(first.decoded?.secret)
@@ -41,22 +41,22 @@ import Testing
                 first = try await Self.send(.GET, locks[0] + "/claims/\(claim)?wait=20", secret: secret)
             }
             #expect(first.decoded?.state == "held")
-            #expect(first.decoded?.certainFor ?? 9 <= 1)
 
             // Any instance serves the claim, but only to a client that has the secret.
             let other = locks[1] + "/claims/" + claim
             #expect(try await Self.send(.GET, other, secret: secret).decoded?.state == "held")
             #expect(try await Self.send(.DELETE, other, secret: "guessed").status == 403)
             #expect(try await Self.send(.DELETE, other).status == 400)
+            #expect(try await Self.send(.POST, locks[1] + "/claims", body: "{}").decoded?.state == "waiting")
 
-            // When the holder fails to renew, the next waiter gets the lock and the previous holder receives 410.
-            let next = try await Self.send(.POST, locks[1] + "/claims", body: "{}")
-            #expect(next.decoded?.state == "waiting")
-            let nextClaim = try #require(next.decoded?.claim)
-            let held = try await Self.send(
-                .GET, locks[0] + "/claims/\(nextClaim)?wait=20", secret: next.decoded?.secret)
-            #expect(held.decoded?.state == "held")
-            let late = try await Self.send(.GET, other, secret: secret)
+            // When a holder fails to renew, the next claim gets the lock and the previous holder receives 410.
+            let claims = instances.map { $0 + "/v1/locks/coffee/claims" }
+            let brief = try await Self.send(.POST, claims[0] + "?wait=20", body: #"{"lifetime": 1}"#)
+            #expect(brief.decoded?.state == "held" && brief.decoded?.certainFor ?? 9 <= 1)
+            let next = try await Self.send(.POST, claims[1] + "?wait=20", body: "{}")
+            #expect(next.decoded?.state == "held")
+            let expired = claims[1] + "/" + (try #require(brief.decoded?.claim))
+            let late = try await Self.send(.GET, expired, secret: brief.decoded?.secret)
             #expect(late.status == 410)
             #expect(late.decoded?.error?.message.contains("not renewed") == true)
         }
