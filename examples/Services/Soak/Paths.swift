@@ -29,8 +29,8 @@ enum Paths {
     static let checkedSetKeys = setKeys.prefix(8)
     static let overload = "/soak/overload"
     static let job = "/soak/job"
-    /// The persistent child of ``job`` that contains the job's record.
-    static let jobRecord = "/soak/job/schedule"
+    /// The persistent children of ``job``.
+    static let jobNodes = ["schedule", "schedule-history", "schedule-control"].map { "\(job)/\($0)" }
 
     /// Returns the lock with guarded writes that only one worker uses.
     static func guarded(of worker: Int) -> String { "/soak/guarded/worker-\(worker)" }

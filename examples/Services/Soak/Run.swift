@@ -117,7 +117,7 @@ struct Run: Sendable {
             for path in paths {
                 repeat {
                     left[path] = try await client.childrenIfExists(NodePath(path)).flatMap { names in
-                        let contenders = names.filter { "\(path)/\($0)" != Paths.jobRecord }
+                        let contenders = names.filter { !Paths.jobNodes.contains("\(path)/\($0)") }
                         return contenders.isEmpty ? nil : contenders
                     }
                     if left[path] != nil { try await Task.sleep(for: .milliseconds(200)) }

@@ -114,7 +114,7 @@ struct RunChecker {
             }
         }
         for (path, names) in left { for name in names { existing["\(path)/\(name)"] = nil } }
-        existing[Paths.jobRecord] = nil
+        for node in Paths.jobNodes { existing[node] = nil }
         var lost: [String: ContinuousClock.Instant] = [:]
         for (node, instant) in existing {
             guard let path = Self.parent(of: node), histories[path] != nil else { continue }

@@ -51,12 +51,23 @@ import Testing
 
             // When a holder fails to renew, the next claim gets the lock and the previous holder receives 410.
             let claims = instances.map { $0 + "/v1/locks/coffee/claims" }
-            let brief = try await Self.send(.POST, claims[0] + "?wait=20", body: #"{"lifetime": 1}"#)
-            #expect(brief.decoded?.state == "held" && brief.decoded?.certainFor ?? 9 <= 1)
-            let next = try await Self.send(.POST, claims[1] + "?wait=20", body: "{}")
-            #expect(next.decoded?.state == "held")
-            let expired = claims[1] + "/" + (try #require(brief.decoded?.claim))
-            let late = try await Self.send(.GET, expired, secret: brief.decoded?.secret)
+            /// Each long poll returns when the claim's position changes.
+            func hold(_ claims: String, _ body: String) async throws -> (
+                claim: String, secret: String?, certainFor: Double?
+            ) {
+                var state = try #require(try await Self.send(.POST, claims + "?wait=20", body: body).decoded)
+                let (claim, secret) = (try #require(state.claim), state.secret)
+                while state.state == "waiting" {
+                    state = try #require(
+                        try await Self.send(.GET, "\(claims)/\(claim)?wait=20", secret: secret).decoded)
+                }
+                #expect(state.state == "held")
+                return (claim, secret, state.certainFor)
+            }
+            let brief = try await hold(claims[0], #"{"lifetime": 1}"#)
+            #expect(brief.certainFor ?? 9 <= 1)
+            _ = try await hold(claims[1], "{}")
+            let late = try await Self.send(.GET, claims[1] + "/" + brief.claim, secret: brief.secret)
             #expect(late.status == 410)
             #expect(late.decoded?.error?.message.contains("not renewed") == true)
         }
