@@ -1,8 +1,8 @@
 #ifndef CZOOKEEPER_SECURITY_H
 #define CZOOKEEPER_SECURITY_H
 
-// The parts of OpenSSL 3 and Cyrus SASL 2 that this package uses. They are declared here so that building needs neither
-// library's headers. Both libraries keep their ABI stable within a major version.
+// The parts of OpenSSL 3, Cyrus SASL 2 and MIT Kerberos that this package uses. They are declared here so that building
+// needs none of their headers. The libraries keep their ABI stable within a major version.
 
 #include <dlfcn.h>
 #include <stddef.h>
@@ -19,6 +19,8 @@ struct czk_ssl_context;
 struct czk_ssl;
 struct czk_bio;
 struct czk_x509;
+struct czk_key;
+struct czk_pkcs12;
 
 #define CZK_OPENSSL_FUNCTIONS(X)                                                                                           \
     X(const void *, TLS_client_method, (void))                                                                             \
@@ -27,12 +29,8 @@ struct czk_x509;
     X(long, SSL_CTX_ctrl, (struct czk_ssl_context *, int, long, void *))                                                   \
     X(uint64_t, SSL_CTX_set_options, (struct czk_ssl_context *, uint64_t))                                                 \
     X(void, SSL_CTX_set_verify, (struct czk_ssl_context *, int, void *))                                                   \
-    X(int, SSL_CTX_set_default_verify_paths, (struct czk_ssl_context *))                                                   \
-    X(int, SSL_CTX_load_verify_file, (struct czk_ssl_context *, const char *))                                             \
-    X(void, SSL_CTX_set_default_passwd_cb_userdata, (struct czk_ssl_context *, const char *))                              \
-    X(int, SSL_CTX_use_certificate_chain_file, (struct czk_ssl_context *, const char *))                                   \
-    X(int, SSL_CTX_use_PrivateKey_file, (struct czk_ssl_context *, const char *, int))                                     \
-    X(int, SSL_CTX_check_private_key, (struct czk_ssl_context *))                                                          \
+    X(int, SSL_CTX_set_default_verify_dir, (struct czk_ssl_context *))                                                     \
+    X(int, SSL_CTX_set_default_verify_store, (struct czk_ssl_context *))                                                   \
     X(struct czk_ssl *, SSL_new, (struct czk_ssl_context *))                                                               \
     X(void, SSL_free, (struct czk_ssl *))                                                                                  \
     X(long, SSL_ctrl, (struct czk_ssl *, int, long, const char *))                                                         \
@@ -60,6 +58,43 @@ struct czk_x509;
     X(int, X509_NAME_print_ex, (struct czk_bio *, const void *, int, unsigned long))                                       \
     X(const char *, X509_verify_cert_error_string, (long))                                                                 \
     X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                                                     \
+    X(void *, SSL_CTX_get_cert_store, (struct czk_ssl_context *))                                                          \
+    X(int, SSL_use_cert_and_key, (struct czk_ssl *, struct czk_x509 *, struct czk_key *, void *, int))                     \
+    X(void *, SSL_get_peer_cert_chain, (struct czk_ssl *))                                                                 \
+    X(struct czk_bio *, BIO_new_mem_buf, (const void *, int))                                                              \
+    X(void *, OPENSSL_sk_new_null, (void))                                                                                 \
+    X(int, OPENSSL_sk_push, (void *, struct czk_x509 *))                                                                   \
+    X(void, OPENSSL_sk_free, (void *))                                                                                     \
+    X(void, X509_free, (struct czk_x509 *))                                                                                \
+    X(const void *, X509_get_issuer_name, (struct czk_x509 *))                                                             \
+    X(uint32_t, X509_get_extended_key_usage, (struct czk_x509 *))                                                          \
+    X(struct czk_key *, X509_get0_pubkey, (struct czk_x509 *))                                                             \
+    X(int, X509_check_issued, (struct czk_x509 *, struct czk_x509 *))                                                      \
+    X(int, X509_check_private_key, (struct czk_x509 *, struct czk_key *))                                                  \
+    X(int, X509_verify, (struct czk_x509 *, struct czk_key *))                                                             \
+    X(const char *, X509_get_default_cert_file, (void))                                                                    \
+    X(const char *, X509_get_default_cert_dir, (void))                                                                     \
+    X(int, X509_STORE_add_cert, (void *, struct czk_x509 *))                                                               \
+    X(void *, SSL_CTX_get0_param, (struct czk_ssl_context *))                                                              \
+    X(int, X509_VERIFY_PARAM_set_flags, (void *, unsigned long))                                                           \
+    X(void, X509_STORE_set_check_issued, (void *, int (*)(void *, struct czk_x509 *, struct czk_x509 *)))                  \
+    X(void, EVP_PKEY_free, (struct czk_key *))                                                                             \
+    X(struct czk_x509 *, d2i_X509_bio, (struct czk_bio *, void *))                                                         \
+    X(struct czk_key *, d2i_PrivateKey_bio, (struct czk_bio *, void *))                                                    \
+    X(struct czk_key *, d2i_PKCS8PrivateKey_bio, (struct czk_bio *, void *, void *, const char *))                         \
+    X(struct czk_pkcs12 *, d2i_PKCS12_bio, (struct czk_bio *, void *))                                                     \
+    X(struct czk_x509 *, PEM_read_bio_X509_AUX, (struct czk_bio *, void *, void *, const char *))                          \
+    X(struct czk_key *, PEM_read_bio_PrivateKey, (struct czk_bio *, void *, void *, const char *))                         \
+    X(int, PEM_write_bio_X509, (struct czk_bio *, struct czk_x509 *))                                                      \
+    X(int, PEM_write_bio_PrivateKey, (struct czk_bio *, struct czk_key *, void *, void *, int, void *, void *))            \
+    X(int, PKCS12_parse, (struct czk_pkcs12 *, const char *, struct czk_key **, struct czk_x509 **, void **))              \
+    X(int, PKCS12_verify_mac, (struct czk_pkcs12 *, const char *, int))                                                    \
+    X(void, PKCS12_free, (struct czk_pkcs12 *))                                                                            \
+    X(void *, OSSL_LIB_CTX_new, (void))                                                                                    \
+    X(void *, OSSL_LIB_CTX_set0_default, (void *))                                                                         \
+    X(void *, OSSL_PROVIDER_load, (void *, const char *))                                                                  \
+    X(int, ERR_set_mark, (void))                                                                                           \
+    X(int, ERR_pop_to_mark, (void))                                                                                        \
     X(void, ERR_clear_error, (void))                                                                                       \
     X(unsigned long, ERR_peek_error, (void))                                                                               \
     X(const char *, ERR_reason_error_string, (unsigned long))                                                              \
@@ -145,6 +180,111 @@ static inline const struct czk_sasl_callback *_Nonnull czk_sasl_callbacks(void) 
         {0, NULL, NULL},
     };
     return callbacks;
+}
+
+// MARK: MIT Kerberos
+
+struct czk_gss_buffer {
+    size_t length;
+    const void *value;
+};
+
+struct czk_gss_oid {
+    uint32_t length;
+    const char *bytes;
+};
+
+struct czk_gss_oid_set {
+    size_t count;
+    const struct czk_gss_oid *elements;
+};
+
+struct czk_gss_setting {
+    const char *key, *value;
+};
+
+struct czk_gss_settings {
+    uint32_t count;
+    const struct czk_gss_setting *elements;
+};
+
+// Names, credentials and contexts are opaque pointers. The first argument of a GSSAPI function receives a minor status.
+#define CZK_GSS_ACQUIRE_PARAMETERS                                                                                         \
+    (uint32_t *, void *, uint32_t, const struct czk_gss_oid_set *, int, const struct czk_gss_settings *, void **,          \
+     void *, void *)
+#define CZK_GSS_STORE_PARAMETERS                                                                                           \
+    (uint32_t *, void *, int, const struct czk_gss_oid *, uint32_t, uint32_t, const struct czk_gss_settings *, void *,     \
+     void *)
+
+#define CZK_GSSAPI_FUNCTIONS(X)                                                                                            \
+    X(uint32_t, gss_import_name, (uint32_t *, const struct czk_gss_buffer *, const struct czk_gss_oid *, void **))         \
+    X(uint32_t, gss_display_name, (uint32_t *, void *, struct czk_gss_buffer *, void *))                                   \
+    X(uint32_t, gss_release_name, (uint32_t *, void **))                                                                   \
+    X(uint32_t, gss_acquire_cred_from, CZK_GSS_ACQUIRE_PARAMETERS)                                                         \
+    X(uint32_t, gss_store_cred_into, CZK_GSS_STORE_PARAMETERS)                                                             \
+    X(uint32_t, gss_inquire_cred, (uint32_t *, void *, void **, void *, void *, void *))                                   \
+    X(uint32_t, gss_release_cred, (uint32_t *, void **))                                                                   \
+    X(uint32_t, gss_init_sec_context,                                                                                      \
+      (uint32_t *, void *, void **, void *, const struct czk_gss_oid *, uint32_t, uint32_t, void *,                        \
+       const struct czk_gss_buffer *, void *, struct czk_gss_buffer *, uint32_t *, void *))                                \
+    X(uint32_t, gss_delete_sec_context, (uint32_t *, void **, void *))                                                     \
+    X(uint32_t, gss_wrap,                                                                                                  \
+      (uint32_t *, void *, int, uint32_t, const struct czk_gss_buffer *, void *, struct czk_gss_buffer *))                 \
+    X(uint32_t, gss_unwrap, (uint32_t *, void *, const struct czk_gss_buffer *, struct czk_gss_buffer *, void *, void *))  \
+    X(uint32_t, gss_display_status, (uint32_t *, uint32_t, int, void *, uint32_t *, struct czk_gss_buffer *))              \
+    X(uint32_t, gss_release_buffer, (uint32_t *, struct czk_gss_buffer *))                                                 \
+    X(int32_t, krb5_init_context, (void **))                                                                               \
+    X(int32_t, krb5_cc_resolve, (void *, const char *, void **))                                                           \
+    X(int32_t, krb5_cc_destroy, (void *, void *))                                                                          \
+    X(void, krb5_free_context, (void *))
+
+struct czk_gssapi {
+    CZK_GSSAPI_FUNCTIONS(CZK_DECLARE)
+};
+
+// Fills the table from a loaded library. Returns the name of the first missing symbol, or NULL on success.
+static inline const char *_Nullable czk_bind_gssapi(void *_Nonnull library, struct czk_gssapi *_Nonnull table) {
+    void *symbol;
+    CZK_GSSAPI_FUNCTIONS(CZK_BIND)
+    return NULL;
+}
+
+// The object identifier of the Kerberos mechanism, from RFC 1964.
+static inline const struct czk_gss_oid *_Nonnull czk_gss_kerberos(void) {
+    static const struct czk_gss_oid oid = {9, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02"};
+    return &oid;
+}
+
+// The type of a name such as `zookeeper/zk1@EXAMPLE.COM`.
+static inline const struct czk_gss_oid *_Nonnull czk_gss_principal_name(void) {
+    static const struct czk_gss_oid oid = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02\x01"};
+    return &oid;
+}
+
+// The type of a name such as `zookeeper@zk1`.
+static inline const struct czk_gss_oid *_Nonnull czk_gss_service_name(void) {
+    static const struct czk_gss_oid oid = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x01\x04"};
+    return &oid;
+}
+
+enum { CZK_GSS_INITIATE = 1 };
+
+// Acquires a client's Kerberos credential. Without `cache`, it uses the default credential cache and ignores `keytab`.
+static inline uint32_t czk_gss_acquire(uint32_t(*_Nonnull acquire) CZK_GSS_ACQUIRE_PARAMETERS, uint32_t *minor,
+                                       void *name, const char *cache, const char *keytab, void **credential) {
+    const struct czk_gss_setting elements[] = {{"ccache", cache}, {"client_keytab", keytab}};
+    const struct czk_gss_settings settings = {keytab ? 2 : 1, elements};
+    const struct czk_gss_oid_set mechanisms = {1, czk_gss_kerberos()};
+    return acquire(minor, name, UINT32_MAX, &mechanisms, CZK_GSS_INITIATE, cache ? &settings : NULL, credential, NULL,
+                   NULL);
+}
+
+// Replaces the contents of `cache` with the tickets of a credential.
+static inline uint32_t czk_gss_store(uint32_t(*_Nonnull store) CZK_GSS_STORE_PARAMETERS, uint32_t *minor,
+                                     void *credential, const char *cache) {
+    const struct czk_gss_setting element = {"ccache", cache};
+    const struct czk_gss_settings settings = {1, &element};
+    return store(minor, credential, CZK_GSS_INITIATE, czk_gss_kerberos(), 1, 0, &settings, NULL, NULL);
 }
 
 #endif

@@ -23,6 +23,13 @@ struct SASLOptions: ParsableArguments {
             valueName: "name"))
     var kerberosService: String?
 
+    @Option(
+        help: .init(
+            "The Kerberos principal that all servers share, instead of one for each host "
+                + "(default: $ZKLOCK_KERBEROS_SERVER_PRINCIPAL). Implies --kerberos.",
+            valueName: "principal"))
+    var kerberosServerPrincipal: String?
+
     /// Whether an option or environment variable selects a mechanism. Reading its settings may still fail.
     var isSpecified: Bool {
         // A conflict counts too, so that `settings` gets to report it.
@@ -35,34 +42,45 @@ struct SASLOptions: ParsableArguments {
     func settings(_ environment: Setting.Lookup = Environment.bytes) throws -> SASL? {
         switch try mechanism(environment) {
         case nil: nil
-        case .kerberos(let service): service.map { .kerberos(service: $0) } ?? .kerberos()
+        case .kerberos(let settings): settings
         case .digestFile(let file): try SASL(saved: file.fileContents(), in: file.text)
         case .digest(let variable): try SASL(saved: variable.bytes, in: variable.source)
         }
     }
 
     private enum Mechanism {
-        case digestFile(Setting), digest(Setting), kerberos(service: String?)
+        case digestFile(Setting), digest(Setting), kerberos(SASL)
     }
 
     private func mechanism(_ environment: Setting.Lookup) throws -> Mechanism? {
         let file = Setting("--sasl-file", saslFile, or: "ZKLOCK_SASL_FILE", in: environment)
         let service = Setting("--kerberos-service", kerberosService, or: "ZKLOCK_KERBEROS_SERVICE", in: environment)
-        if kerberos || kerberosService != nil {
+        let principal = Setting(
+            "--kerberos-server-principal", kerberosServerPrincipal, or: "ZKLOCK_KERBEROS_SERVER_PRINCIPAL",
+            in: environment)
+        if kerberos || kerberosService != nil || kerberosServerPrincipal != nil {
             guard saslFile == nil else { throw ValidationError("use either --sasl-file or --kerberos, not both") }
-            return .kerberos(service: service?.text)
+            return .kerberos(try Self.kerberos(service: service, principal: principal))
         }
         if let file, file.isOption { return .digestFile(file) }
 
         let digest = file ?? Setting("ZKLOCK_SASL", in: environment)
         let flag = Setting("ZKLOCK_KERBEROS", in: environment)
-        guard try flag?.boolean() ?? (service != nil), let selector = flag ?? service else {
+        guard try flag?.boolean() ?? ((service ?? principal) != nil), let selector = flag ?? service ?? principal else {
             return file.map(Mechanism.digestFile) ?? digest.map(Mechanism.digest)
         }
         if let digest {
             throw ValidationError(
                 "\(digest.source) and \(selector.source) select different SASL mechanisms: unset one of them")
         }
-        return .kerberos(service: service?.text)
+        return .kerberos(try Self.kerberos(service: service, principal: principal))
+    }
+
+    private static func kerberos(service: Setting?, principal: Setting?) throws -> SASL {
+        if let service, let principal, service.isOption == principal.isOption {
+            throw ValidationError("use either \(service.source) or \(principal.source), not both")
+        }
+        if let principal, service?.isOption != true { return .kerberos(serverPrincipal: principal.text) }
+        return service.map { .kerberos(service: $0.text) } ?? .kerberos()
     }
 }

@@ -10,29 +10,38 @@ struct TLSOptions: ParsableArguments {
     @Option(
         name: .customLong("tls-ca"),
         help: .init(
-            "A PEM file with the authorities that may sign the servers' certificates "
+            "A PEM, DER or PKCS #12 file with the authorities that may sign the servers' certificates "
                 + "(default: $ZKLOCK_TLS_CA, or the system's trust store).",
             valueName: "file"), completion: .file())
     var authority: String?
 
     @Option(
+        name: .customLong("tls-ca-password-file"),
+        help: .init(
+            "A file that contains the password of a PKCS #12 --tls-ca on its first line (default: "
+                + "$ZKLOCK_TLS_CA_PASSWORD_FILE; without a file, the password is read from $ZKLOCK_TLS_CA_PASSWORD).",
+            valueName: "file"), completion: .file())
+    var authorityPasswordFile: String?
+
+    @Option(
         name: .customLong("tls-cert"),
-        help: .init("A PEM file with the client certificate (default: $ZKLOCK_TLS_CERT).", valueName: "file"),
+        help: .init(
+            "A PEM, DER or PKCS #12 file with the client certificate (default: $ZKLOCK_TLS_CERT).", valueName: "file"),
         completion: .file())
     var certificate: String?
 
     @Option(
         name: .customLong("tls-key"),
         help: .init(
-            "A PEM file with the certificate's private key (default: $ZKLOCK_TLS_KEY, or the certificate file).",
+            "A file with the certificate's private key (default: $ZKLOCK_TLS_KEY, or the certificate file).",
             valueName: "file"), completion: .file())
     var key: String?
 
     @Option(
         name: .customLong("tls-key-password-file"),
         help: .init(
-            "A file that contains the key's password on its first line (default: $ZKLOCK_TLS_KEY_PASSWORD_FILE; "
-                + "without a file, the password is read from $ZKLOCK_TLS_KEY_PASSWORD).",
+            "A file that contains the password of the key or its PKCS #12 store on its first line (default: "
+                + "$ZKLOCK_TLS_KEY_PASSWORD_FILE; without a file, the password is read from $ZKLOCK_TLS_KEY_PASSWORD).",
             valueName: "file"), completion: .file())
     var keyPasswordFile: String?
 
@@ -50,8 +59,11 @@ struct TLSOptions: ParsableArguments {
         let passwordFile = Setting(
             "--tls-key-password-file", keyPasswordFile, or: "ZKLOCK_TLS_KEY_PASSWORD_FILE", in: environment)
         let password = passwordFile ?? Setting("ZKLOCK_TLS_KEY_PASSWORD", in: environment)
+        let authorityPasswordFile = Setting(
+            "--tls-ca-password-file", authorityPasswordFile, or: "ZKLOCK_TLS_CA_PASSWORD_FILE", in: environment)
+        let authorityPassword = authorityPasswordFile ?? Setting("ZKLOCK_TLS_CA_PASSWORD", in: environment)
 
-        let given = [authority, certificate, key, password].compactMap { $0 }
+        let given = [authority, authorityPassword, certificate, key, password].compactMap { $0 }
         if !tls, !given.contains(where: \.isOption) {
             let isEnabled = try Setting("ZKLOCK_TLS", in: environment)?.boolean()
             if isEnabled == false, let other = given.first {
@@ -62,19 +74,25 @@ struct TLSOptions: ParsableArguments {
         if certificate == nil, let other = key ?? password {
             throw ValidationError("\(other.source) needs a client certificate: set --tls-cert or ZKLOCK_TLS_CERT")
         }
-        return TLS(
-            authorityFile: try authority.map(Self.pemFile) ?? "",
-            certificateFile: try certificate.map(Self.pemFile) ?? "", keyFile: try key.map(Self.pemFile) ?? "",
+        if authority == nil, let authorityPassword {
+            throw ValidationError("\(authorityPassword.source) needs an authority file: set --tls-ca or ZKLOCK_TLS_CA")
+        }
+        var settings = TLS(
+            authorityFile: try authority.map(Self.regularFile) ?? "",
+            certificateFile: try certificate.map(Self.regularFile) ?? "", keyFile: try key.map(Self.regularFile) ?? "",
             keyPassword: try password.map { try Self.password($0, isFile: passwordFile != nil) } ?? "")
+        settings.authorityPassword =
+            try authorityPassword.map { try Self.password($0, isFile: authorityPasswordFile != nil) } ?? ""
+        return settings
     }
 
-    private static func pemFile(_ setting: Setting) throws -> String {
+    private static func regularFile(_ setting: Setting) throws -> String {
         let file = try setting.fileName()
         var status = stat()
         guard stat(file, &status) == 0, access(file, R_OK) == 0 else { throw setting.unreadableFile() }
         guard status.st_mode & S_IFMT == S_IFREG else {
             throw ValidationError(
-                "\(setting.source): \(file) is not a regular file: specify a PEM file that zklock can read again for "
+                "\(setting.source): \(file) is not a regular file: specify a file that zklock can read again for "
                     + "each connection")
         }
         return file
@@ -86,7 +104,8 @@ struct TLSOptions: ParsableArguments {
         let text = try SavedText.requiredText(isFile ? setting.fileContents() : setting.bytes, in: source)
         let password = String(text.unicodeScalars.drop { $0 == "\u{FEFF}" }.prefix { $0 != "\n" && $0 != "\r" })
         guard !password.isEmpty else {
-            throw ValidationError("\(source) has no password on its first line: expected the TLS key's password")
+            throw ValidationError(
+                "\(source) has no password on its first line: expected the password of a TLS key or store")
         }
         return password
     }

@@ -29,6 +29,8 @@ import ZooKeeper
         #expect(try settings([], ["ZKLOCK_TLS": "Yes"]).tls == TLS())
         #expect(try settings(["--tls"], ["ZKLOCK_TLS": "0"]).tls == TLS())
         #expect(try settings([], ["ZKLOCK_TLS_CA": Self.first]).tls == TLS(authorityFile: Self.first))
+        let store = try settings(["--tls-ca", Self.first], ["ZKLOCK_TLS_CA_PASSWORD": "secret"])
+        #expect(store.tls?.authorityPassword == "secret")
         let mixed = try settings(
             ["--tls-cert", Self.first], ["ZKLOCK_TLS_CERT": "/missing", "ZKLOCK_TLS_KEY": Self.second])
         #expect(mixed.tls == TLS(certificateFile: Self.first, keyFile: Self.second))
@@ -50,6 +52,9 @@ import ZooKeeper
         #expect(try settings([], ["ZKLOCK_SASL": "me:a:b"]).sasl == .digestMD5(user: "me", password: "a:b"))
         #expect(try settings(["--kerberos"], ["ZKLOCK_SASL": "me:a"]).sasl == .kerberos())
         #expect(try settings(["--kerberos-service", "zk"]).sasl == .kerberos(service: "zk"))
+        let fixed = try settings(["--kerberos-server-principal", "zk/all"], ["ZKLOCK_KERBEROS_SERVICE": "zk"]).sasl
+        #expect(fixed == .kerberos(serverPrincipal: "zk/all"))
+        #expect(try settings([], ["ZKLOCK_KERBEROS_SERVER_PRINCIPAL": "zk/all"]).sasl == fixed)
         try withFile("# The shop\nshop : secret\r\n") { file in
             let byOption = try settings(["--sasl-file", file], ["ZKLOCK_KERBEROS": "1"]).sasl
             let byVariable = try settings([], ["ZKLOCK_SASL_FILE": file, "ZKLOCK_SASL": "me:a"]).sasl
@@ -67,6 +72,8 @@ import ZooKeeper
             ([], ["ZKLOCK_TLS_KEY_PASSWORD": "secret"], "ZKLOCK_TLS_KEY_PASSWORD needs a client certificate"),
             (["--tls-cert", first], ["ZKLOCK_TLS_KEY": "-----BEGIN PRIVATE KEY-----\nsecret"], "PEM text"),
             (["--tls-cert", first, "--tls-key-password-file", "/dev/null"], [:], "/dev/null has no password"),
+            ([], ["ZKLOCK_TLS_CA_PASSWORD": "secret"], "needs an authority file"),
+            (["--kerberos-service", "zk", "--kerberos-server-principal", "zk/all"], [:], "not both"),
             (["--sasl-file", first, "--kerberos"], [:], "not both"),
             (["--sasl-file", "/missing"], [:], "--sasl-file: cannot read /missing"),
             ([], ["ZKLOCK_SASL": "secret"], "ZKLOCK_SASL has no colon"), ([], ["ZKLOCK_SASL": "me:"], "no password"),

@@ -19,7 +19,7 @@ RUN swift build -c release --product "$PRODUCT" --static-swift-stdlib \
 # Use the same Debian release as the build stage, so that the system libraries match.
 FROM debian:bookworm-slim
 # The service loads the C client at run time, so the executable does not list it as a dependency.
-# For TLS, add libssl3. For SASL, add libsasl2-2 with libsasl2-modules (DIGEST-MD5) or libsasl2-modules-gssapi-mit.
+# For TLS, add libssl3. For DIGEST-MD5, add libsasl2-2 and libsasl2-modules. For Kerberos, add libgssapi-krb5-2.
 RUN apt-get update && apt-get install -y --no-install-recommends libzookeeper-st2 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /result/service /usr/local/bin/service
 # Use a numeric ID, because Kubernetes cannot verify runAsNonRoot from a user name.

@@ -49,12 +49,12 @@ extension CClientTransport {
             handle.connectTimeoutPolicy = ConnectTimeoutPolicy()
             return nil
         }
-        // A secure handshake takes several round trips, and each gets the full time.
         if let gateway {
+            // A secure handshake takes several round trips, and each gets the full time.
             handle.connectTimeoutPolicy.attemptStart = max(
                 handle.connectTimeoutPolicy.attemptStart, gateway.lastProgress)
         }
-        switch handle.connectTimeoutPolicy.evaluate(at: .now, addresses: handle.hosts.addresses.count) {
+        switch handle.connectTimeoutPolicy.evaluate(at: .now, addresses: serverCount(at: handle.hosts.addresses)) {
         case .wait(let remaining): return remaining
         case .deferToCClient: return nil
         case .abandon:

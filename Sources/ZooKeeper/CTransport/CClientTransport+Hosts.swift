@@ -10,6 +10,11 @@ extension CClientTransport {
     /// The numeric addresses to connect to.
     var hosts: [String] { handle.withLock { ($0.savedHosts ?? $0.hosts.addresses) + $0.deferredHosts } }
 
+    /// Returns how many servers the addresses lead to. Behind a TLS proxy, each host name can be another one.
+    func serverCount(at addresses: [String]) -> Int {
+        gateway.map { addresses.flatMap($0.routes).count } ?? addresses.count
+    }
+
     /// Replaces the numeric addresses to connect to. The C client may move to another server to balance the load.
     ///
     /// - Parameter keepsOthers: Whether to keep the previous addresses and try them after the new ones.

@@ -176,7 +176,8 @@ extension CClientTransport {
     /// available.
     func applyUserTimeout(_ pointer: OpaquePointer, _ handle: Handle) {
         // With a single server there is no alternative to fail over to. Zero selects the system's default.
-        let limit = handle.hosts.addresses.count + handle.deferredHosts.count > 1 ? c.zoo_recv_timeout(pointer) / 8 : 0
+        let limit =
+            serverCount(at: handle.hosts.addresses + handle.deferredHosts) > 1 ? c.zoo_recv_timeout(pointer) / 8 : 0
         if client.isThreaded {
             inbox.threadedSocket.withLock {
                 if let socket = $0 { SocketOptions.setUserTimeout(milliseconds: limit, on: socket) }

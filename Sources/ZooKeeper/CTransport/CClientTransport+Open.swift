@@ -68,7 +68,7 @@ extension SessionKeeper {
         -> CClientTransport
     {
         let security = try Gateway.Security(
-            tls: configuration.tls, sasl: configuration.sasl, hostName: lookups.hostName)
+            tls: configuration.tls, sasl: configuration.sasl, lookups: lookups)
         return try CClientTransport(
             .init(hosts: hosts, chroot: Chroot(servers.chroot), identity: identity, security: security), log: logOutlet)
     }

@@ -6,7 +6,8 @@ extension SessionKeeper {
     func firstConnection() async throws(ZooKeeperError) {
         let timer = TimerThread.shared.schedule(at: .now + configuration.connectTimeout) { [weak self] in
             guard let self else { return }
-            let detail = ZooKeeperError.noResponse(from: "\(servers)", within: "\(configuration.connectTimeout)")
+            let detail = ZooKeeperError.noResponse(
+                from: "\(servers)", within: "\(configuration.connectTimeout)", usesTLS: configuration.tls != nil)
             let timedOut = ZooKeeperError(.connectTimedOut, operation: "connect", detail: explaining(detail))
             let (isResolving, obstacle) = core.withLock { ($0.isResolving, $0.openError) }
             let isLookupPending = isResolving && !lookups.unresolved(of: servers.servers).isEmpty
@@ -55,11 +56,12 @@ extension SessionKeeper {
 
 extension ZooKeeperError {
     /// Returns the message for a connection timeout, including the likely causes to check.
-    package static func noResponse(from servers: String, within time: String) -> String {
-        """
-        no server at \(servers) responded within \(time): check that a server is running there and is part of a \
-        quorum (a read-only member rejects this client), that it does not require TLS, and that it has not reached \
-        its connection limit
-        """
+    package static func noResponse(from servers: String, within time: String, usesTLS: Bool) -> String {
+        let port = usesTLS ? "the port and any proxy complete a TLS handshake" : "it does not require TLS"
+        return """
+            no server at \(servers) responded within \(time): check that a server is running there and is part of a \
+            quorum (a read-only member rejects this client), that \(port), and that it has not reached its connection \
+            limit
+            """
     }
 }

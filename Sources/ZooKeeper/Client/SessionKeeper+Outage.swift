@@ -9,9 +9,9 @@ extension SessionKeeper {
         var logged: Set<ConnectionFailure> = []
         /// The host names that were already logged as slow to resolve.
         var loggedHosts: Set<String> = []
-        /// The servers that were already checked for requiring TLS.
+        /// The servers that were already checked for whether their port uses TLS.
         var probedServers: Set<String> = []
-        /// Set if one of them does.
+        /// Set if one of them disagrees with the client about that.
         var tlsError: ZooKeeperError?
     }
 
@@ -64,33 +64,40 @@ extension SessionKeeper {
             for failure in failures where !previous.logged.contains(failure) {
                 logger.report(
                     .warning, "cannot connect to a server; retrying",
-                    metadata: ["zookeeper.server": "\(failure.server)", "zookeeper.error": "\(failure.reason)"])
+                    metadata: ["zookeeper.server": "\(failure.route)", "zookeeper.error": "\(failure.reason)"])
             }
-            checkWhetherServersRequireTLS(failures)
+            checkWhetherServersUseTLS(failures)
             reportOutage(since: start, after: .seconds(1))
         }
     }
 
-    /// Fails the first connection if every server has failed and one of them turns out to accept only TLS.
+    /// Fails the first connection if every server has failed and one of them disagrees with the client about TLS.
     ///
-    /// Such a server closes a plain connection just like a server without a quorum, which is worth waiting for.
-    private func checkWhetherServersRequireTLS(_ failures: [ConnectionFailure]) {
+    /// Such a server closes the connection just like one that is starting or overloaded, which is worth waiting for.
+    private func checkWhetherServersUseTLS(_ failures: [ConnectionFailure]) {
         #if !PORTABLE
-        guard configuration.tls == nil, let session = currentSession, session.epoch == 0,
+        guard let session = currentSession, session.epoch == 0,
             !core.withLock(\.hasFoundChroot)
         else { return }
         let probed = core.withLock { $0.outage?.probedServers ?? [] }
         let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
         DetachedThread.start("zk-scout") { [self] in
-            guard failures.count >= session.transport.network?.hosts.count ?? 0 else { return }
+            guard Set(failures.map(\.server)).count >= session.transport.network?.hosts.count ?? 0 else { return }
             let unprobed = core.withLock { core in
                 closed.filter { core.outage?.probedServers.insert($0).inserted == true }
             }
-            guard let server = unprobed.first(where: { ServerQuery.requiresTLS(HostResolver.address(of: $0)) }),
-                session.epoch == 0
-            else { return }
-            let detail = "\(server): this port requires TLS: configure TLS, or connect to the server's clientPort"
+            let usesTLS = configuration.tls != nil
+            let mismatch = unprobed.first { server in
+                let address = HostResolver.address(of: server)
+                return usesTLS ? ServerQuery.lacksTLS(address) : ServerQuery.requiresTLS(address)
+            }
+            guard let server = mismatch, session.epoch == 0 else { return }
+            let problem =
+                usesTLS
+                ? "does not use TLS: connect to the server's secureClientPort"
+                : "requires TLS: configure TLS, or connect to the server's clientPort"
+            let detail = "\(server): this port \(problem)"
             let error = ZooKeeperError(.tlsFailed, operation: "connect", detail: detail)
             logger.report(.error, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
             core.withLock { $0.outage?.tlsError = error }

@@ -19,6 +19,7 @@ extension ZooKeeperClient.Configuration {
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
     /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
     /// | `tls.ca` | `ZOOKEEPER_TLS_CA` | ``TLS/authorityFile`` |
+    /// | `tls.caPassword` | `ZOOKEEPER_TLS_CA_PASSWORD` | ``TLS/authorityPassword`` |
     /// | `tls.cert` | `ZOOKEEPER_TLS_CERT` | ``TLS/certificateFile`` |
     /// | `tls.key` | `ZOOKEEPER_TLS_KEY` | ``TLS/keyFile`` |
     /// | `tls.keyPassword` | `ZOOKEEPER_TLS_KEY_PASSWORD` | ``TLS/keyPassword`` |
@@ -26,6 +27,7 @@ extension ZooKeeperClient.Configuration {
     /// | `sasl.mechanism` | `ZOOKEEPER_SASL_MECHANISM` | `digest-md5` or `kerberos`; the other `sasl` keys imply it |
     /// | `sasl.user`, `sasl.password` | `ZOOKEEPER_SASL_USER`, `ZOOKEEPER_SASL_PASSWORD` | ``SASL/digestMD5(user:password:)`` |
     /// | `sasl.service` | `ZOOKEEPER_SASL_SERVICE` | ``SASL/kerberos(service:)`` |
+    /// | `sasl.serverPrincipal` | `ZOOKEEPER_SASL_SERVER_PRINCIPAL` | ``SASL/kerberos(serverPrincipal:)`` |
     ///
     /// A timeout can be a number or a numeric string. Passwords are read as secrets.
     ///
@@ -62,11 +64,13 @@ extension ZooKeeperClient.Configuration {
     private static func tlsSettings(_ config: ConfigReader) throws -> TLS? {
         try rejectValue(forGroup: "tls", insteadOf: "tls.enabled", config)
         let authority = try nonEmptyString("tls.ca", config)
+        let authorityPassword = try nonEmptyString("tls.caPassword", config, isSecret: true)
         let certificate = try nonEmptyString("tls.cert", config)
         let key = try nonEmptyString("tls.key", config)
         let password = try nonEmptyString("tls.keyPassword", config, isSecret: true)
         let verifiesHostName = try boolean("tls.verify.hostname", config)
-        let hasDetails = [authority, certificate, key, password].contains { $0 != nil } || verifiesHostName != nil
+        let hasDetails =
+            [authority, authorityPassword, certificate, key, password].contains { $0 != nil } || verifiesHostName != nil
         guard try boolean("tls.enabled", config) ?? hasDetails else {
             guard hasDetails else { return nil }
             throw invalidSetting("tls.enabled is false, but other tls settings are set: remove them, or enable TLS")
@@ -81,6 +85,7 @@ extension ZooKeeperClient.Configuration {
         var tls = TLS(
             authorityFile: authority ?? "", certificateFile: certificate ?? "", keyFile: key ?? "",
             keyPassword: password ?? "")
+        tls.authorityPassword = authorityPassword ?? ""
         tls.verifiesHostName = verifiesHostName ?? true
         return tls
     }
@@ -90,13 +95,15 @@ extension ZooKeeperClient.Configuration {
         let user = try nonEmptyString("sasl.user", config)
         let password = try nonEmptyString("sasl.password", config, isSecret: true)
         let service = try nonEmptyString("sasl.service", config)
+        let principal = try nonEmptyString("sasl.serverPrincipal", config)
         let hasLogin = user != nil || password != nil
-        let implied = hasLogin ? "digest-md5" : service.map { _ in "kerberos" }
+        let implied = hasLogin ? "digest-md5" : (service ?? principal).map { _ in "kerberos" }
         guard let mechanism = try nonEmptyString("sasl.mechanism", config) ?? implied else { return nil }
         switch mechanism.lowercased() {
         case "digest-md5":
-            guard service == nil else {
-                throw invalidSetting("sasl.service applies only to Kerberos, not to digest-md5: remove it")
+            guard service == nil, principal == nil else {
+                let key = service == nil ? "sasl.serverPrincipal" : "sasl.service"
+                throw invalidSetting("\(key) applies only to Kerberos, not to digest-md5: remove it")
             }
             guard let user, let password else {
                 throw invalidSetting("digest-md5 needs a user and a password: set both sasl.user and sasl.password")
@@ -106,7 +113,11 @@ extension ZooKeeperClient.Configuration {
             guard !hasLogin else {
                 throw invalidSetting("Kerberos uses a ticket or a keytab: remove sasl.user and sasl.password")
             }
-            return service.map { .kerberos(service: $0) } ?? .kerberos()
+            guard let principal else { return service.map { .kerberos(service: $0) } ?? .kerberos() }
+            guard service == nil else {
+                throw invalidSetting("set either sasl.service or sasl.serverPrincipal, not both")
+            }
+            return .kerberos(serverPrincipal: principal)
         default: throw invalidSetting("'\(mechanism)' is not a valid sasl.mechanism: set it to digest-md5 or kerberos")
         }
     }

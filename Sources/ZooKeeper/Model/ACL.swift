@@ -66,10 +66,11 @@ public struct ACL: Hashable, Sendable {
 
     /// Grants `permissions` to clients that present a TLS certificate with this subject.
     ///
-    /// Write the subject in the format of RFC 2253, such as `CN=alice,O=Shop`, which is what
-    /// `openssl x509 -noout -subject -nameopt RFC2253` prints. The servers compare it as text.
+    /// The servers compare the subject as text, in the form that Java prints. `zklock doctor` shows that form. You can
+    /// also pass what `openssl x509 -noout -subject -nameopt RFC2253` prints, such as `CN=alice,O=Shop`, and this method
+    /// converts it. For a rare attribute such as `title`, the conversion assumes that the certificate uses a UTF8String.
     public static func x509(_ permissions: Permissions = .all, subject: String) -> ACL {
-        ACL(permissions, scheme: "x509", id: subject)
+        ACL(permissions, scheme: "x509", id: DistinguishedName.javaForm(of: subject))
     }
 
     /// Grants `permissions` to clients that authenticate with ``SASL`` as this user.

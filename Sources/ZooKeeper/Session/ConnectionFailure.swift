@@ -4,6 +4,17 @@ import Glibc
 import Darwin
 #endif
 
+/// One server that a client can connect to.
+struct ServerRoute: Hashable, Comparable, CustomStringConvertible {
+    var address = ""
+    /// The host name, if several share the address.
+    var name: String?
+
+    var description: String { name.map { "\($0) at \(address)" } ?? address }
+
+    static func < (left: Self, right: Self) -> Bool { left.description < right.description }
+}
+
 /// The reason why an attempt to connect to one server failed.
 struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     /// The server's address. It is empty until the failure is recorded.
@@ -14,8 +25,17 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     var code: ZooKeeperError.Code?
     /// A more specific reason than `number` gives.
     var explanation: String?
-    /// Whether a temporary condition looks the same, so that `code` applies only if the failure persists.
-    var mayBeTemporary = false
+    /// The server's host name, if several share its address.
+    var hostName: String?
+
+    var route: ServerRoute { ServerRoute(address: server, name: hostName) }
+
+    /// Returns this failure as one of the given server.
+    func on(_ route: ServerRoute) -> Self {
+        var failure = self
+        (failure.server, failure.hostName) = (route.address, route.name)
+        return failure
+    }
 
     static func tls(_ explanation: String) -> Self { Self(code: .tlsFailed, explanation: explanation) }
     static func sasl(_ explanation: String) -> Self { Self(code: .authenticationFailed, explanation: explanation) }
@@ -36,10 +56,13 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
 
     var isClosedByServer: Bool { number == EHOSTDOWN || number == ECONNRESET || number == EPIPE }
 
+    /// Whether the server closed the connection without responding to the TLS handshake.
+    var isUnansweredHandshake: Bool { isClosedByServer && explanation != nil }
+
     /// Whether the attempt failed because this process ran out of file descriptors, and not because of the server.
     var isDescriptorShortage: Bool { number == EMFILE || number == ENFILE }
 
-    var description: String { "\(server): \(reason)" }
+    var description: String { "\(route): \(reason)" }
 }
 
 extension [ConnectionFailure] {
@@ -48,7 +71,7 @@ extension [ConnectionFailure] {
         var reasons: [String] = []
         for failure in self where !reasons.contains(failure.reason) { reasons.append(failure.reason) }
         return reasons.map { reason in
-            "\(filter { $0.reason == reason }.map(\.server).joined(separator: ", ")): \(reason)"
+            "\(filter { $0.reason == reason }.map(\.route.description).joined(separator: ", ")): \(reason)"
         }.joined(separator: "; ")
     }
 }

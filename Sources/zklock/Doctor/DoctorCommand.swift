@@ -22,7 +22,7 @@ struct DoctorCommand: AsyncParsableCommand {
             warns about each deadlock. `zklock deadlocks` has no such limit.
 
             With TLS, it also reports when the servers' and the client's certificates expire, and warns if less than \
-            30 days remain.
+            30 days remain. If the client authenticates, it prints the identities that the servers see, for use in ACLs.
 
             Examples:
               zklock doctor
@@ -202,6 +202,7 @@ struct DoctorCommand: AsyncParsableCommand {
             let start = ContinuousClock.now
             let lease = try await lock.acquire(timeout: .seconds(10))
             let taken = ContinuousClock.now - start
+            for finding in await IdentityCheck.findings(under: lockPath, client) { findings.add(finding) }
             await lease.release()
             findings.ok(
                 "acquired a new lock at \(lockPath) in \(taken.brief), "

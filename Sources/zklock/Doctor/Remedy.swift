@@ -9,7 +9,8 @@ enum Remedy {
 
     /// The ways to give the client an identity.
     static let identityOptions = "ZKLOCK_AUTH, --auth-file, --sasl-file, --kerberos, --tls-cert"
-    private static let tlsOptions = "--tls, --tls-ca, --tls-cert, --tls-key, --tls-key-password-file"
+    private static let tlsOptions =
+        "--tls, --tls-ca, --tls-ca-password-file, --tls-cert, --tls-key, --tls-key-password-file"
 
     /// Describes an error in one line. The library's advice on TLS and authentication cannot name zklock's options, so
     /// they are appended.

@@ -70,7 +70,7 @@ extension LockedRun {
         case .restored: reporter.detail("reconnected")
         case .lost(let reason):
             if let pendingOutcome {
-                reporter.error("\(plan.path): lost the lock (\(reason)) before --hold-for elapsed")
+                reporter.error("\(plan.path): " + explaining("lost the lock (\(reason)) before --hold-for elapsed"))
                 return pendingOutcome
             }
             loss = loss ?? reason
@@ -109,8 +109,8 @@ extension LockedRun {
             guard let maxHold = plan.maxHold else { break }
             TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in continuation.yield(.maxHoldElapsed) }
         case .notStarted:
-            stopReason = "lost the lock (\(lossText))"
-            reporter.error("\(plan.path): lost the lock (\(lossText)); the command was not started")
+            stopReason = lossText
+            reporter.error("\(plan.path): \(lossText); the command was not started")
             guard plan.isElection, interruption == nil else { return RunOutcome(.lost) }
             rejoinElection()
         case .failed(let code):
@@ -121,11 +121,11 @@ extension LockedRun {
             isStopping = true
             let reason =
                 if overdue {
-                    "no response from the servers for too long"
+                    explaining("no response from the servers for too long")
                 } else if hasReachedMaxHold, let maxHold = plan.maxHold {
                     "still running after \(maxHold.brief), the limit set by --max-hold"
                 } else {
-                    "lost the lock (\(lossText))"
+                    lossText
                 }
             stopReason = reason
             reporter.error("\(plan.path): \(reason); stopping the command")
@@ -160,7 +160,10 @@ extension LockedRun {
         return nil
     }
 
-    private var lossText: String { loss.map { "\($0)" } ?? "the lease expired" }
+    private var lossText: String { explaining("lost the lock (\(loss.map { "\($0)" } ?? "the lease expired"))") }
+
+    /// Adds the reasons why the client cannot connect, such as an expired ticket, if any are known.
+    private func explaining(_ text: String) -> String { client?.explaining(text) ?? text }
 
     /// Schedules a fallback that kills all processes in case the guardian is stopped or starved of CPU and fails to do
     /// so in time. The guardian is then resumed so that it can report the outcome, and is killed only if it does not.

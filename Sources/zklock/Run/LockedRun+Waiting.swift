@@ -204,7 +204,9 @@ extension LockedRun {
         hasTimedOut = true
         reporter.error(
             "connect: "
-                + ZooKeeperError.noResponse(from: plan.configuration.servers, within: plan.connectLimit.brief))
+                + ZooKeeperError.noResponse(
+                    from: plan.configuration.servers, within: plan.connectLimit.brief,
+                    usesTLS: plan.configuration.tls != nil))
         return RunOutcome(.failed)
     }
 

@@ -1,9 +1,11 @@
 import Glibc
+import Subprocess
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+
+@testable import ZooKeeper
 
 @Suite(.runsInOwnProcess, .enabled(if: TestKDC.isInstalled, "the KDC is not installed: run zk-config/setup --interop"))
 struct SecureKerberosTests {
@@ -21,6 +23,10 @@ struct SecureKerberosTests {
                         .with(tls: TLS(authorityFile: file)).with(sasl: .kerberos())
                     let kdc = TestKDC(directory: directory)
                     try await SecureKerberosTests.expectIdentities(kdc, configuration)
+                    try await SecureKerberosTests.expectKeytabOverridesTheDefaultCache(kdc, configuration)
+                    try await SecureKerberosTests.expectSessionKeepsItsPrincipal(kdc, configuration)
+                    try await SecureKerberosTests.expectFixedServerPrincipal(kdc, configuration)
+                    try SecureKerberosTests.expectNoLeak(kdc)
                     await SecureKerberosTests.expectMissingTicketFails(kdc, configuration)
                     try await SecureKerberosTests.expectSilentKDCDelaysOnlyItsSession(kdc, configuration)
                 }
@@ -38,6 +44,68 @@ struct SecureKerberosTests {
         }
         kdc.logIn(as: "alice")
         _ = try await ZooKeeperClient.with(configuration) { try await $0.get(path) }
+    }
+
+    /// Replaces the tickets in the default credential cache.
+    private static func kinit(_ user: String, _ kdc: TestKDC) async throws {
+        let result = try await Subprocess.run(
+            .name("kinit"), arguments: ["-k", "-t", "\(kdc.directory)/\(user).keytab", user], output: .discarded)
+        try #require(result.terminationStatus.isSuccess)
+    }
+
+    private static func expectKeytabOverridesTheDefaultCache(
+        _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration
+    ) async throws {
+        kdc.logIn(as: "bob")
+        try await kinit("alice", kdc)
+        try await ZooKeeperClient.with(configuration) { bob in
+            await expect(.notAuthorized) { try await bob.get("/for-alice") }
+        }
+    }
+
+    private static func expectSessionKeepsItsPrincipal(
+        _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration
+    ) async throws {
+        unsetenv("KRB5_CLIENT_KTNAME")
+        try await kinit("alice", kdc)
+        try await ZooKeeperClient.with(configuration) { alice in
+            let session = try #require(alice.keeper.currentSession)
+            let transport = try #require(session.transport.network)
+            try await kinit("bob", kdc)
+            transport.suspendConnection()
+            try await Secure.eventually { session.connectionStatus != .connected }
+            transport.resumeConnection()
+            _ = try await alice.get("/for-alice")
+            #expect(alice.keeper.currentSession === session)
+        }
+        try await ZooKeeperClient.with(configuration) { bob in
+            await expect(.notAuthorized) { try await bob.get("/for-alice") }
+        }
+    }
+
+    /// The KDC has no principal for the server's address.
+    private static func expectFixedServerPrincipal(_ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration)
+        async throws
+    {
+        kdc.logIn(as: "alice")
+        let byAddress = configuration.with(servers: configuration.servers.replacing("localhost", with: "127.0.0.1"))
+        await Secure.expectFailure(byAddress, .authenticationFailed, mentioning: "server's principal")
+        for principal in ["zookeeper/localhost", "zookeeper/localhost@SHOP.TEST"] {
+            try await Secure.expectLockRoundTrip(byAddress.with(sasl: .kerberos(serverPrincipal: principal)))
+        }
+    }
+
+    private static func expectNoLeak(_ kdc: TestKDC) throws {
+        func residentKibibytes(afterLogins count: Int) throws -> Int {
+            for _ in 0..<count { _ = try SASLAuthenticator(.kerberos()).makeExchange(host: "localhost").start() }
+            return OwnProcess.residentKibibytes
+        }
+        kdc.logIn(as: "alice")
+        let before = try residentKibibytes(afterLogins: 20)
+        let growth = try residentKibibytes(afterLogins: 200) - before
+        print("200 Kerberos logins: \(growth) KiB")
+        // A sanitizer does not reuse memory that has been freed.
+        #expect(growth < 1000 || Sanitizer.isOn)
     }
 
     private static func expectMissingTicketFails(_ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration) async {

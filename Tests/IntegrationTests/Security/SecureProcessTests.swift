@@ -20,7 +20,6 @@ import ZooKeeperTestKit
                 setenv("SASL_PATH", empty, 1)
                 let alice = SecureProcessTests.alice(servers, file)
                 await Secure.expectFailure(alice, .libraryMissing, mentioning: "apt install libsasl2-modules")
-                await Secure.expectFailure(alice.with(sasl: .kerberos()), .libraryMissing, mentioning: "gssapi-mit")
             }
             await #expect(processExitsWith: .success) { [servers = servers as String, file = file as String] in
                 setenv("ZOOKEEPER_C_CLIENT", "libzookeeper_mt.so.2", 1)

@@ -12,8 +12,8 @@ import Testing
         ["garbage"], [#"nonce=""#], ["realm=a", proof], [#"nonce="abc",algorithm=md5-sess"#, proof],
     ])
     func invalidTokensFailAuthentication(tokens: [String]) throws {
-        let exchange = try SASLExchange(.digestMD5(user: "alice", password: "a"), host: "zk", library: .shared())
-        #expect(try exchange.start() == [])
+        let exchange = try DigestExchange(user: "alice", password: "a", library: .shared())
+        #expect(exchange.start() == [])
         let failure = #expect(throws: ConnectionFailure.self) {
             for token in tokens { _ = try exchange.respond(to: Array(token.utf8)) }
         }

@@ -50,6 +50,11 @@ import ZooKeeperTestKit
             var tls = authority.tls(presenting: alice)
             try await Secure.expectLockRoundTrip(valid.with(tls: tls))
             try await Secure.expectAccess(.x509(subject: alice.subject), admits: valid.with(tls: tls), denies: valid)
+            let international = try await authority.issueClientCertificate(
+                subject: "emailAddress=a@shop.test,L=München")
+            try await Secure.expectAccess(
+                .x509(subject: #"emailAddress=a@shop.test,L=M\C3\BCnchen"#),
+                admits: valid.with(tls: authority.tls(presenting: international)), denies: valid)
             (tls.certificateFile, tls.keyFile) = (alice.combinedFile, "")
             try await Secure.expectLockRoundTrip(valid.with(tls: tls))
             for password in ["wrong-\(Secure.secret)", ""] {

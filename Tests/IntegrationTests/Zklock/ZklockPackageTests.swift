@@ -44,7 +44,7 @@ import ZooKeeper
                     Version: \(version.dropFirst("zklock ".count).dropLast().replacing("-", with: "~"))-1
                     Depends: libzookeeper-st2 | libzookeeper-mt2
                     Recommends: libssl3t64 | libssl3, libsasl2-2, libsasl2-modules
-                    Suggests: libsasl2-modules-gssapi-mit
+                    Suggests: libgssapi-krb5-2
                     \(version)/usr/bin/zklock run
 
                     """)

@@ -2,6 +2,7 @@ import FoundationEssentials
 import TestSupport
 import Testing
 import ZooKeeper
+import ZooKeeperFaultKit
 import ZooKeeperTestKit
 
 /// zklock on a server that requires mutual TLS and DIGEST-MD5.
@@ -54,6 +55,7 @@ import ZooKeeperTestKit
             try await checkRuns(setup)
             try await checkDoctor(setup)
             try await checkFailures(setup)
+            try await checkLoss(setup)
         }
     }
 
@@ -69,10 +71,31 @@ import ZooKeeperTestKit
         try await setup.expect(
             "\"$ZKLOCK\" doctor \(setup.options)", "the certificate of \(setup.server.connectString) (",
             "hmm  the client certificate (CN=alice) expires on", "in 10 days", "is standalone",
-            "ok   the connection uses SASL DIGEST-MD5 as alice", "acquired a new lock")
+            "ok   the connection uses SASL DIGEST-MD5 as alice", "acquired a new lock",
+            "x509 identity as CN=alice", "sasl identity as alice")
         try await setup.expect(
             "\(setup.exports) unset ZKLOCK_TLS_CA; \"$ZKLOCK\" doctor", status: 125, "BAD  cannot query",
             "unknown authority", "--tls-ca")
+    }
+
+    /// The authority file is replaced during a run, so that the next connection fails.
+    private func checkLoss(_ setup: Setup) async throws {
+        let (directory, authority) = (setup.server.directory, setup.server.directory + "/replaced.pem")
+        try FileManager.default.copyItem(atPath: setup.authority.certificateFile, toPath: authority)
+        let options = [
+            "--tls-ca", authority, "--tls-cert", setup.certificate.combinedFile, "--tls-key-password-file",
+            directory + "/password", "--sasl-file", directory + "/login",
+        ]
+        try await FaultProxy.with(to: setup.server) { proxy in
+            let ended = try await Zklock(.quiet(proxy.connectString)).run(
+                ["run"] + options + ["/lost", "--", "sh", "-c", "echo ready; exec sleep 600"]
+            ) { _ in
+                try Data(contentsOf: URL(filePath: setup.certificate.certificateFile)).write(
+                    to: URL(filePath: authority))
+                await proxy.cut()
+            }
+            #expect(ended.status == 123 && ended.error.contains("unknown authority"), "\(ended.error)")
+        }
     }
 
     private func checkFailures(_ setup: Setup) async throws {

@@ -73,6 +73,7 @@ import ZooKeeper
         #expect(try readSecurity(["TLS_ENABLED": "True"]).tls == TLS())
         #expect(try read("tls.enabled", true).tls == TLS())
         #expect(try readSecurity(["TLS_CA": "ca"]).tls == TLS(authorityFile: "ca"))
+        #expect(try readSecurity(["TLS_CA": "ca", "TLS_CA_PASSWORD": "secret"]).tls?.authorityPassword == "secret")
         var expected = TLS(authorityFile: "ca", certificateFile: "cert", keyFile: "key", keyPassword: "secret")
         expected.verifiesHostName = false
         let all = try read([
@@ -90,6 +91,7 @@ import ZooKeeper
         #expect(try readSecurity(login).sasl == .digestMD5(user: "shop", password: "secret"))
         #expect(try readSecurity(["SASL_MECHANISM": "kerberos"]).sasl == .kerberos())
         #expect(try readSecurity(["SASL_SERVICE": "zk"]).sasl == .kerberos(service: "zk"))
+        #expect(try readSecurity(["SASL_SERVER_PRINCIPAL": "zk/all"]).sasl == .kerberos(serverPrincipal: "zk/all"))
     }
 
     @Test(
@@ -101,7 +103,8 @@ import ZooKeeper
             (["TLS_CERT": "cert", "TLS_KEY": "-----BEGIN PRIVATE KEY-----secret"], "PEM text"),
             (["SASL": "shop:secret"], "set sasl.mechanism"), (["SASL_MECHANISM": "plain"], "'plain'"),
             (["SASL_MECHANISM": "digest-md5"], "sasl.user"), (["SASL_USER": "shop"], "sasl.password"),
-            (["SASL_PASSWORD": "secret"], "sasl.user"),
+            (["SASL_PASSWORD": "secret"], "sasl.user"), (["TLS_CA_PASSWORD": "secret"], "authority file"),
+            (["SASL_SERVICE": "zk", "SASL_SERVER_PRINCIPAL": "zk/all"], "not both"),
             (["SASL_MECHANISM": "kerberos", "SASL_PASSWORD": "secret"], "remove sasl.user"),
             (["SASL_USER": "shop", "SASL_PASSWORD": "secret", "SASL_SERVICE": "zk"], "sasl.service"),
         ] as [([String: String], String)])

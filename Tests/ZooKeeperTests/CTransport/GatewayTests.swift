@@ -9,9 +9,41 @@ import Testing
         let tls = #expect(throws: ZooKeeperError.self) { try OpenSSL(loading: "libssl.so.0.missing") }
         #expect(tls?.code == .libraryMissing)
         #expect(tls?.detail.contains("apt install libssl3") == true)
-        let sasl = #expect(throws: ZooKeeperError.self) { try CyrusSASL(loading: "libc.so.6") }
+        let sasl = #expect(throws: ZooKeeperError.self) { try CyrusSASL(loading: ["libc.so.6"]) }
         #expect(sasl?.code == .libraryMissing)
         #expect(sasl?.detail.contains("apt install libsasl2-2") == true)
+        let kerberos = #expect(throws: ZooKeeperError.self) { try GSSAPI(loading: "libc.so.6") }
+        #expect(kerberos?.detail.contains("apt install libgssapi-krb5-2") == true)
+    }
+
+    @Test func libraryIsLoadedUnderItsNextNameIfTheFirstIsMissing() {
+        #expect(CyrusSASL.names.contains("libsasl2.so.3"))
+        let error = #expect(throws: ZooKeeperError.self) {
+            try CyrusSASL(loading: ["libsasl2.so.0.missing", "libc.so.6"])
+        }
+        #expect(error?.detail.contains("libc.so.6 has no 'sasl_client_init'") == true)
+    }
+
+    @Test func blockedHandshakesDoNotStartFurtherThreads() async throws {
+        let (workers, started) = (HandshakeWorkers(), Recorder<Int>())
+        let (blocked, peer) = try StreamSocket.pair()
+        let last = Promise<Void>()
+        for number in 0..<10 {
+            let isAccepted = workers.submit {
+                started.append(number)
+                blocked.waitUntilClosedByPeer(atMost: .seconds(600))
+                if number == 9 { last.resolve(()) }
+            }
+            #expect(isAccepted)
+        }
+        peer.shutDown()
+        await last.value()
+        #expect(started.all.filter { $0 >= HandshakeWorkers.maximumThreads } == [9])
+    }
+
+    @Test func onlyValidHostNamesAreSentAsServerNames() {
+        #expect(["zk1", "zk-1.Example.com", "1a"].allSatisfy(TLSEngine.isServerName))
+        #expect(!["shop_zk_1", "10.0.0.1", "::1", "a..b", "-a", "a-.b", "é"].contains(where: TLSEngine.isServerName))
     }
 
     @Test func addressKeepsItsHostNameAfterNameHasMoved() async {
@@ -24,7 +56,7 @@ import Testing
             lookups.lookUp(ConnectString.Server(host: "zk1", port: 2281)) { _ in finished.resolve(()) }
             await finished.value()
         }
-        #expect(["10.0.0.1:2281", "10.0.0.2:2281", "::1:2281"].map(lookups.hostName) == ["zk1", "zk1", "::1"])
+        #expect(["10.0.0.1:2281", "10.0.0.2:2281", "::1:2281"].map(lookups.hostNames) == [["zk1"], ["zk1"], ["::1"]])
     }
 
     /// Returns the C client's and the server's ends of a running relay.

@@ -15,7 +15,8 @@ import Testing
             var failure = failure
             failure.server = server
             return policy.record(
-                failure, renewedSession: renewed, at: start + .seconds(seconds), untried: ["10.0.0.1:1", "::1:1"],
+                failure, renewedSession: renewed, at: start + .seconds(seconds),
+                untried: ["10.0.0.1:1", "[::1]:1"].map { ServerRoute(address: $0) },
                 sessionTimeout: .seconds(12))
         }
     }
@@ -30,13 +31,22 @@ import Testing
         #expect(harness.fail(second, .timedOut) == .tlsFailed)
     }
 
-    /// A proxy whose server is still starting closes connections just like a port without TLS.
-    @Test func ambiguousFailureEndsNewSessionOnlyIfItPersists() {
-        var harness = Harness(hasConnected: false)
-        let closed = ConnectionFailure(code: .tlsFailed, mayBeTemporary: true)
-        #expect(harness.fail(first, closed) == nil)
-        #expect(harness.fail(second, closed, after: 1) == nil)
-        #expect(harness.fail(first, closed, after: 2) == .tlsFailed)
+    @Test func newSessionEndsOnlyWhenEveryNameOfAnAddressHasFailed() {
+        var policy = HandshakePolicy()
+        let routes = ["a", "b"].map { ServerRoute(address: first, name: $0) }
+        let codes = [routes[0], routes[0], routes[1]].map {
+            policy.record(
+                ConnectionFailure.tls("").on($0), renewedSession: false, at: .now, untried: routes,
+                sessionTimeout: .seconds(1))
+        }
+        #expect(codes == [nil, nil, .tlsFailed])
+    }
+
+    @Test func newSessionWaitsForAServerThatClosesTheHandshake() {
+        var (harness, unanswered) = (Harness(hasConnected: false), ConnectionFailure.closed)
+        unanswered.explanation = "no response to the handshake"
+        #expect(harness.fail(first, unanswered) == nil)
+        #expect(harness.fail(second, .tls("expired"), after: 100) == nil)
     }
 
     @Test func ordinaryOutageNeverEndsSession() {

@@ -64,14 +64,14 @@ struct BlockingChannel {
         onProgress()
     }
 
-    /// A port without TLS takes the start of a handshake for the length of a huge packet, and closes the connection.
+    /// A port without TLS takes the start of a handshake for the length of a huge packet, and closes the connection. A
+    /// healthy server or a proxy can do the same, so this failure has no code.
     private func explainClosure(_ failure: ConnectionFailure) -> ConnectionFailure {
         guard failure.isClosedByServer, channel.tls != nil, !channel.hasReceivedData else { return failure }
-        var explained = ConnectionFailure.tls(
-            "the server closed the connection without responding to the TLS handshake, so this port probably does not "
-                + "use TLS: connect to the server's secureClientPort. Otherwise, check its connection limit, and that "
-                + "any proxy in front of it can reach it")
-        explained.mayBeTemporary = true
-        return explained
+        return ConnectionFailure(
+            number: failure.number,
+            explanation:
+                "the server closed the connection without responding to the TLS handshake: check its limits on "
+                + "connections and handshakes, that any proxy in front of it can reach it, and that the port uses TLS")
     }
 }

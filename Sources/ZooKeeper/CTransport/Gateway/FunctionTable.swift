@@ -14,19 +14,24 @@ struct FunctionTable<Functions>: @unchecked Sendable {
         functions.pointee[keyPath: name]
     }
 
-    /// - Parameter remedy: What needs the library, and how to install it.
+    /// - Parameters:
+    ///   - names: The file names that the library has on different distributions.
+    ///   - remedy: What needs the library, and how to install it.
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
-    init(loading name: String, remedy: String, bind: Binder) throws(ZooKeeperError) {
+    init(loading names: [String], remedy: String, bind: Binder) throws(ZooKeeperError) {
         func missing(_ reason: String) -> ZooKeeperError {
             .currentDescriptorShortage()
                 ?? ZooKeeperError(.libraryMissing, operation: "connect", detail: "\(remedy) (\(reason))")
         }
-        let library: SharedLibrary
-        do {
-            library = try SharedLibrary(name, prefersOwnSymbols: false)
-        } catch {
-            throw missing(error.reason)
+        var (found, reasons): ((SharedLibrary, String)?, [String]) = (nil, [])
+        for name in names where found == nil {
+            do {
+                found = (try SharedLibrary(name, prefersOwnSymbols: false), name)
+            } catch {
+                reasons.append(error.reason)
+            }
         }
+        guard let (library, name) = found else { throw missing(reasons.joined(separator: "; ")) }
         let table = UnsafeMutablePointer<Functions>.allocate(capacity: 1)
         if let symbol = bind(library.handle, table) {
             table.deallocate()

@@ -8,17 +8,16 @@ import Locking
 /// slow. Afterwards, a ``Relay`` copies the bytes. The gateway never reconnects by itself, so the C client sees every
 /// failure as a lost connection.
 final class Gateway: Sendable {
-    /// A client's security settings, with the libraries that they need.
+    /// One session's security settings, with the libraries that they need.
     struct Security: Sendable {
-        var tls: (settings: TLS, library: OpenSSL)?
-        var sasl: (settings: SASL, library: CyrusSASL)?
-        /// Returns the host name that a numeric address was resolved from.
-        var hostName: @Sendable (_ address: String) -> String
+        var tls: TLSConnector?
+        var sasl: SASLAuthenticator?
+        var lookups: HostLookups
     }
 
     private struct Attempt {
         var number = 0
-        var server = ""
+        var route = ServerRoute()
         var stage = SessionHandshake.Stage.connecting
         var lastProgress = Uptime.now
         weak var outer: StreamSocket?
@@ -27,14 +26,17 @@ final class Gateway: Sendable {
     private struct State {
         var attempt = Attempt()
         var policy = HandshakePolicy()
+        /// How many attempts each address has had, counted from a random number to spread clients over its names.
+        var turns: [String: Int] = [:]
         var rejection: ZooKeeperError?
     }
 
-    /// How long to delay the next attempt after a server has failed twice for a reason that a retry will not fix. The C
-    /// client would otherwise start 25 handshakes a second.
+    /// How long to delay the next attempt after a server has twice failed a handshake. The C client would otherwise
+    /// start 25 handshakes a second.
     private static let retryDelay = Duration.milliseconds(500)
 
     private let security: Security
+    private let workers = HandshakeWorkers()
     private let state = Locked(State())
 
     init(_ security: Security) { self.security = security }
@@ -48,16 +50,23 @@ final class Gateway: Sendable {
 
     /// The latest failure for each server since the last successful connection, including that of an attempt which is
     /// still waiting for the KDC.
-    var failures: [String: ConnectionFailure] {
+    var failures: [ServerRoute: ConnectionFailure] {
         state.withLock { state in
             var failures = state.policy.failures
             if state.attempt.stage == .waitingForKDC, .now - state.attempt.lastProgress > .milliseconds(500) {
-                failures[state.attempt.server] = ConnectionFailure(
-                    server: state.attempt.server, number: ETIMEDOUT,
-                    explanation: "the Kerberos KDC has not responded: check that the KDC in krb5.conf is reachable")
+                failures[state.attempt.route] = ConnectionFailure(
+                    number: ETIMEDOUT,
+                    explanation: "the Kerberos KDC has not responded: check that the KDC in krb5.conf is reachable"
+                ).on(state.attempt.route)
             }
             return failures
         }
+    }
+
+    /// Returns the servers behind a numeric address. A proxy may route each of its names to another one.
+    func routes(to address: String) -> [(route: ServerRoute, host: String)] {
+        let names = security.lookups.hostNames(of: address)
+        return names.map { (ServerRoute(address: HostResolver.display(address), name: names.count > 1 ? $0 : nil), $0) }
     }
 
     /// Takes over a socket that the C client has started to connect, before it has sent anything.
@@ -65,16 +74,22 @@ final class Gateway: Sendable {
     /// - Returns: The server's address, or `nil` after a failure. The caller must then shut the socket down.
     func intercept(_ socket: Int32, for transport: CClientTransport, timeout: Duration) -> String? {
         guard let address = StreamSocket.peer(of: socket) else { return nil }
-        let server = HostResolver.display(address)
+        let routes = routes(to: address)
         do throws(ConnectionFailure) {
             let (outer, inner) = try StreamSocket.intercept(socket)
-            let (number, connectionCount) = state.withLock { state in
-                state.attempt = Attempt(number: state.attempt.number + 1, server: server, outer: outer)
-                return (state.attempt.number, state.policy.connectionCount)
+            let (route, host, number, connectionCount) = state.withLock { state in
+                state.turns[address, default: .random(in: 0..<1 << 30)] += 1
+                let (route, host) = routes[state.turns[address, default: 0] % routes.count]
+                // Keep the stage, because this attempt may have to wait for earlier ones that are blocked in it.
+                state.attempt = Attempt(
+                    number: state.attempt.number + 1, route: route, stage: state.attempt.stage, outer: outer)
+                return (route, host, state.attempt.number, state.policy.connectionCount)
             }
-            let isStarted = DetachedThread.startNow("zk-handshake") { [self, weak transport] in
-                guard case (var failure, let stage)? = open(address, number, outer, inner, timeout) else { return }
-                failure.server = server
+            let isStarted = workers.submit { [self, weak transport] in
+                guard !inner.isClosedByPeer, let (cause, stage) = open(host, number, outer, inner, timeout) else {
+                    return
+                }
+                let failure = cause.on(route)
                 outer.shutDown()
                 if let transport, record(failure, in: stage, after: connectionCount, transport) {
                     inner.waitUntilClosedByPeer(atMost: Self.retryDelay)
@@ -82,7 +97,7 @@ final class Gateway: Sendable {
                 inner.shutDown()
             }
             guard isStarted else { throw ConnectionFailure(number: EAGAIN) }
-            return server
+            return route.address
         } catch {
             transport.inbox.failures.expect(error.number)
             return nil
@@ -91,17 +106,18 @@ final class Gateway: Sendable {
 
     /// Performs the handshake and starts the relay. Returns `nil` on success, or the failure and its stage.
     private func open(
-        _ address: String, _ number: Int, _ outer: StreamSocket, _ inner: StreamSocket, _ timeout: Duration
+        _ host: String, _ number: Int, _ outer: StreamSocket, _ inner: StreamSocket, _ timeout: Duration
     ) -> (ConnectionFailure, SessionHandshake.Stage)? {
         var stage = SessionHandshake.Stage.connecting
         let handshake = SessionHandshake(
-            security: security, host: security.hostName(address), outer: outer, inner: inner, deadline: .now + timeout
+            security: security, host: host, outer: outer, inner: inner, deadline: .now + timeout
         ) { [self] next in
             stage = next ?? stage
             state.withLock { [stage] state in
                 if state.attempt.number == number { (state.attempt.stage, state.attempt.lastProgress) = (stage, .now) }
             }
         }
+        handshake.onProgress(.connecting)
         do {
             let (channel, response) = try handshake.run()
             state.withLock { $0.policy.recordSuccess() }
@@ -122,11 +138,18 @@ final class Gateway: Sendable {
     ) -> Bool {
         guard let session = transport.handle.withLock(\.session) else { return false }
         let (others, timeout) = (transport.inbox.failures.all, session.timeout)
-        let untried = transport.hosts.filter { host in !others.contains { $0.server == HostResolver.display(host) } }
+        // The C client's failure applies to all names of an address only if it could not even start to connect.
+        let intercepted = state.withLock(\.turns)
+        let known = transport.hosts.flatMap { host in
+            routes(to: host).map(\.route).filter { route in
+                route.name != nil && intercepted[host] != nil || !others.contains { $0.server == route.address }
+            }
+        }
+        let untried = known + security.lookups.pendingNames.map { ServerRoute(name: $0) }
         let (code, isRepeated) = state.withLock { state -> (ZooKeeperError.Code?, Bool) in
             // A slow attempt can fail after a later one has succeeded.
             guard state.policy.connectionCount == connectionCount else { return (nil, false) }
-            let isRepeated = state.policy.failures[failure.server]?.code != nil
+            let isRepeated = state.policy.failures[failure.route]?.explanation != nil
             let code = state.policy.record(
                 failure, renewedSession: stage == .authenticating, at: .now, untried: untried, sessionTimeout: timeout)
             if let code, state.rejection == nil {
@@ -137,14 +160,15 @@ final class Gateway: Sendable {
         }
         if let code { session.end(code) }
         // After the session has ended, the delay keeps the C client from renewing it again before it is closed.
-        return code != nil || isRepeated && failure.code != nil
+        return code != nil || isRepeated && failure.explanation != nil
     }
 }
 
 extension [ConnectionFailure] {
     /// Combines a gateway's failures with those of the C client, which sees only a closed socket if the gateway fails.
-    init(merging preferred: [String: ConnectionFailure], into others: [ConnectionFailure]) {
-        self = (others.filter { preferred[$0.server] == nil } + preferred.values).sorted { $0.server < $1.server }
+    init(merging preferred: [ServerRoute: ConnectionFailure], into others: [ConnectionFailure]) {
+        let rest = others.filter { other in !preferred.keys.contains { $0.address == other.server } }
+        self = (rest + preferred.values).sorted { $0.route < $1.route }
     }
 }
 
@@ -152,7 +176,7 @@ extension Gateway.Security {
     /// Loads the libraries that the settings need. Returns `nil` if the connection is not secured.
     ///
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
-    init?(tls: TLS?, sasl: SASL?, hostName: @escaping @Sendable (String) -> String) throws(ZooKeeperError) {
+    init?(tls: TLS?, sasl: SASL?, lookups: HostLookups) throws(ZooKeeperError) {
         guard tls != nil || sasl != nil else { return nil }
         let client = try CClient.opened()
         // The multi-threaded build connects and sends on its own thread, before its socket could be replaced.
@@ -162,8 +186,6 @@ extension Gateway.Security {
                 detail: "TLS and SASL need the single-threaded build of ZooKeeper's C client, but \(client.library) is "
                     + "in use. Install it: apt install libzookeeper-st2")
         }
-        self.init(hostName: hostName)
-        if let tls { self.tls = (tls, try .shared()) }
-        if let sasl { self.sasl = (sasl, try .shared()) }
+        self.init(tls: try tls.map(TLSConnector.init), sasl: try sasl.map(SASLAuthenticator.init), lookups: lookups)
     }
 }

@@ -18,7 +18,7 @@ package enum ServerQuery {
         _ request: [UInt8], toHost host: String, port: UInt16, tls: TLS?, limit: Int = 1 << 24, timeout: Duration
     ) throws(ZooKeeperError) -> Response {
         if let error = tls?.validationError { throw error }
-        let (deadline, library) = (Uptime.now + timeout, tls == nil ? nil : try OpenSSL.shared())
+        let (deadline, connector) = (Uptime.now + timeout, try tls.map(TLSConnector.init))
         let lookup = HostResolver.resolve(ConnectString.Server(host: host, port: port))
         if let failure = lookup.failure {
             throw ZooKeeperError(.hostNotFound, operation: "connect", detail: "\(host): \(failure)")
@@ -27,7 +27,7 @@ package enum ServerQuery {
         for address in lookup.addresses {
             do throws(ConnectionFailure) {
                 var engine: TLSEngine?
-                if let tls, let library { engine = try TLSEngine(tls, host: host, library: library) }
+                if let connector { engine = try TLSEngine(connector, host: host) }
                 return try exchange(request, with: address, tls: engine, limit: limit, deadline: deadline)
             } catch {
                 failures.append(error)
@@ -41,18 +41,31 @@ package enum ServerQuery {
     /// Returns whether the port at a numeric address accepts only TLS. This call blocks for up to two seconds, and does
     /// not need OpenSSL.
     package static func requiresTLS(_ address: String) -> Bool {
-        func firstBytes(after request: [UInt8]) -> [UInt8]? {
-            try? exchange(request, with: address, tls: nil, limit: 2, deadline: .now + .seconds(1)).bytes
-        }
-        // A TLS record starts with its type, here an alert or a handshake, and the major version 3.
-        func isTLS(_ bytes: [UInt8]?) -> Bool { bytes == [21, 3] || bytes == [22, 3] }
         // A port that accepts plaintext responds to a four-letter command, even if only to reject it. A TLS port
         // waits for the five bytes of a record header.
-        guard let response = firstBytes(after: Array("srvr\n".utf8)), response.isEmpty || isTLS(response) else {
+        guard let response = firstBytes(from: address, after: status), response.isEmpty || isTLS(response) else {
             return false
         }
-        return isTLS(response) || isTLS(firstBytes(after: clientHello))
+        return isTLS(response) || isTLS(firstBytes(from: address, after: clientHello))
     }
+
+    /// Returns whether the port at a numeric address accepts only plaintext. This call blocks for up to two seconds.
+    package static func lacksTLS(_ address: String) -> Bool {
+        guard let response = firstBytes(from: address, after: status), !response.isEmpty, !isTLS(response) else {
+            return false
+        }
+        // With `client.portUnification`, a port accepts both.
+        return firstBytes(from: address, after: clientHello) == []
+    }
+
+    private static func firstBytes(from address: String, after request: [UInt8]) -> [UInt8]? {
+        try? exchange(request, with: address, tls: nil, limit: 2, deadline: .now + .seconds(1)).bytes
+    }
+
+    /// A TLS record starts with its type, here an alert or a handshake, and the major version 3.
+    private static func isTLS(_ bytes: [UInt8]?) -> Bool { bytes == [21, 3] || bytes == [22, 3] }
+
+    private static let status = Array("srvr\n".utf8)
 
     /// A minimal TLS 1.2 ClientHello with one cipher suite, which any TLS server either accepts or rejects with an alert.
     private static let clientHello: [UInt8] = {

@@ -25,10 +25,8 @@ struct SessionHandshake {
     ///
     /// - Returns: The channel, and the bytes that the C client must receive first.
     func run() throws(ConnectionFailure) -> (channel: ServerChannel, response: [UInt8]) {
-        var tls: TLSEngine?
-        if let (settings, library) = security.tls { tls = try TLSEngine(settings, host: host, library: library) }
-        var sasl: SASLExchange?
-        if let (settings, library) = security.sasl { sasl = try SASLExchange(settings, host: host, library: library) }
+        let tls = try security.tls.map { connector throws(ConnectionFailure) in try TLSEngine(connector, host: host) }
+        let sasl = try security.sasl?.makeExchange(host: host)
         var server = BlockingChannel(
             channel: ServerChannel(outer, tls: tls), deadline: deadline, client: inner, onProgress: { onProgress(nil) })
         try server.connect()
@@ -54,7 +52,7 @@ struct SessionHandshake {
     }
 
     private func authenticate(
-        with sasl: SASLExchange, _ firstToken: [UInt8], _ server: inout BlockingChannel
+        with sasl: any SASLExchange, _ firstToken: [UInt8], _ server: inout BlockingChannel
     ) throws(ConnectionFailure) {
         let (requestID, opcode): (Int32, Int32) = (0, 102)
         var next: [UInt8]? = firstToken

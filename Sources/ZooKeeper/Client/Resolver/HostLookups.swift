@@ -59,12 +59,16 @@ final class HostLookups: Sendable {
         for handler in previous.running?.handlers ?? [] { handler(result) }
     }
 
-    /// Returns the name in the connect string that led to a numeric address, or the address's own host if there is none.
-    ///
-    /// If several names share the address, the choice is random, because a proxy may route each name to another server.
-    @Sendable func hostName(of address: String) -> String {
-        let current = entries.withLock { $0.filter { $0.value.addresses.contains(address) }.keys.randomElement()?.host }
-        return current ?? lastNames.withLock { $0[address] } ?? HostResolver.split(address).host
+    /// Returns the names in the connect string that led to a numeric address, or the address's own host if there is none.
+    func hostNames(of address: String) -> [String] {
+        let current = entries.withLock { $0.filter { $0.value.addresses.contains(address) }.keys.map(\.host) }
+        guard current.isEmpty else { return current.sorted() }
+        return [lastNames.withLock { $0[address] } ?? HostResolver.split(address).host]
+    }
+
+    /// The names whose first lookup is still in flight.
+    var pendingNames: [String] {
+        entries.withLock { $0.filter { $0.value.addresses.isEmpty && $0.value.failure == nil }.keys.map(\.host) }
     }
 
     /// Returns the addresses that these names had when they were last resolved.

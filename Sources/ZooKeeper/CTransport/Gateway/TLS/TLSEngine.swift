@@ -12,14 +12,9 @@ final class TLSEngine {
     private let incoming: OpaquePointer?
     private let outgoing: OpaquePointer?
 
-    /// Reads the files in `settings`, which can block.
-    init(_ settings: TLS, host: String, library: OpenSSL) throws(ConnectionFailure) {
-        let context = try library.makeContext(settings)
-        defer { library.SSL_CTX_free(context) }
-        guard let connection = library.SSL_new(context) else {
-            throw .tls("cannot initialize OpenSSL (\(library.takeFailure().reason))")
-        }
-        (self.library, self.connection, self.settings) = (library, connection, settings)
+    /// Reads the connector's files, which can block.
+    init(_ connector: TLSConnector, host: String) throws(ConnectionFailure) {
+        (library, settings, connection) = (connector.library, connector.settings, try connector.makeConnection())
         // Certificates and SNI do not use the trailing dot of an absolute name, or the zone of an IPv6 address.
         self.host = String((host.hasSuffix(".") ? host.dropLast() : host[...]).prefix { $0 != "%" })
         (incoming, outgoing) = (library.BIO_new(library.BIO_s_mem()), library.BIO_new(library.BIO_s_mem()))
@@ -30,7 +25,7 @@ final class TLSEngine {
         // OpenSSL would skip the check for an empty name, and accept any subdomain for one that starts with a dot.
         guard !self.host.isEmpty, !self.host.hasPrefix("."),
             !settings.verifiesHostName || library.SSL_set1_host(connection, self.host) == 1,
-            HostResolver.isNumeric(self.host) || library.SSL_ctrl(connection, setServerName, 0, self.host) == 1
+            !Self.isServerName(self.host) || library.SSL_ctrl(connection, setServerName, 0, self.host) == 1
         else {
             library.ERR_clear_error()
             throw .tls("'\(host)' is not a valid host name for TLS")
@@ -38,6 +33,16 @@ final class TLSEngine {
     }
 
     deinit { library.SSL_free(connection) }
+
+    /// Returns whether `host` may be sent in the server name indication. Java rejects the handshake for any other name,
+    /// such as one with an underscore.
+    static func isServerName(_ host: String) -> Bool {
+        !HostResolver.isNumeric(host)
+            && host.split(separator: ".", omittingEmptySubsequences: false).allSatisfy { label in
+                (1...63).contains(label.count) && label.first != "-" && label.last != "-"
+                    && label.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
+            }
+    }
 
     /// Supplies ciphertext from the server.
     func receive(_ ciphertext: [UInt8]) { _ = library.BIO_write(incoming, ciphertext, Int32(ciphertext.count)) }

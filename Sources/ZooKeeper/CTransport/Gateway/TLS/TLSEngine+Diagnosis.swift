@@ -16,8 +16,7 @@ package struct CertificateSummary: Hashable, Sendable {
 extension TLSEngine {
     /// The server's certificate followed by its issuers. This is empty before the handshake.
     var serverCertificates: [CertificateSummary] {
-        guard let chain = library.SSL_get0_verified_chain(connection) else { return [] }
-        return (0..<max(0, library.OPENSSL_sk_num(chain))).compactMap { summary(library.OPENSSL_sk_value(chain, $0)) }
+        library.certificates(in: library.SSL_get0_verified_chain(connection)).compactMap(summary)
     }
 
     var clientCertificate: CertificateSummary? { summary(library.SSL_get_certificate(connection)) }
@@ -43,18 +42,33 @@ extension TLSEngine {
     private func explain(verdict: Int) -> String {
         let reason = library.X509_verify_cert_error_string(verdict).map { String(cString: $0) } ?? "error \(verdict)"
         switch verdict {
-        case 2, 7, 18, 19, 20, 21:
-            let store = settings.authorityFile.isEmpty ? "the system's trust store" : settings.authorityFile
-            return "the server's certificate is signed by an unknown authority (\(reason)): \(store) does not contain "
-                + "its root certificate, so specify an authority file that does"
+        case 2, 7, 18, 19, 20, 21: return explainUnknownAuthority(reason, isChainComplete: [18, 19].contains(verdict))
         case 9: return "the server's certificate or one of its issuers is not valid yet: check this machine's clock"
         case 10:
             return "the server's certificate or one of its issuers has expired: renew it, or check this machine's clock"
         case 62, 64:
             return "the server's certificate is not valid for the host name '\(host)': connect with a name that the "
                 + "certificate lists, or reissue the certificate"
+        case 66, 67: return "the key of the server's certificate or of an issuer is too weak (\(reason)): replace it"
+        case 68:
+            return
+                "the server's certificate or one of its issuers is signed with a weak hash such as SHA-1: reissue it "
+                + "with SHA-256"
         default: return "the server's certificate is not valid (\(reason)): replace it"
         }
+    }
+
+    private func explainUnknownAuthority(_ reason: String, isChainComplete: Bool) -> String {
+        let store = settings.authorityFile.isEmpty ? "the system's trust store" : settings.authorityFile
+        let last = library.certificates(in: library.SSL_get_peer_cert_chain(connection)).last
+        let issuer = last.map { "'\(text(of: library.X509_get_issuer_name($0)))'" } ?? "its issuer"
+        // The client cannot tell whether an issuer that it has never seen is a root.
+        let remedy =
+            isChainComplete
+            ? "\(store) does not contain the certificate of \(issuer), so specify an authority file that does"
+            : "the certificate of \(issuer) is neither sent by the server nor in \(store), or has another key there. If it is an intermediate, add it "
+                + "to the chain in the server's key store. If it is a root, specify an authority file that contains it"
+        return "the server's certificate is signed by an unknown authority (\(reason)): \(remedy)"
     }
 
     private func explainRejectedCertificate(_ reason: String) -> String {
@@ -62,6 +76,12 @@ extension TLSEngine {
             return "the server requires a client certificate (\(reason)): configure a certificate and its key"
         }
         let rejection = "the server rejected the client certificate in \(settings.certificateFile)"
+        let clientAuthOrAnyUsage: UInt32 = 0x102
+        guard library.X509_get_extended_key_usage(library.SSL_get_certificate(connection)) & clientAuthOrAnyUsage != 0
+        else {
+            return "\(rejection), whose extended key usage lacks clientAuth: use a certificate that is not only for "
+                + "serverAuth"
+        }
         return certificate.remainingValidity < .zero
             ? "\(rejection), which has expired: renew it"
             : "\(rejection) (\(reason)): check that the server's trust store contains its authority"
@@ -70,14 +90,18 @@ extension TLSEngine {
     private func summary(_ certificate: OpaquePointer?) -> CertificateSummary? {
         var (days, seconds): (Int32, Int32) = (0, 0)
         guard let certificate,
-            library.ASN1_TIME_diff(&days, &seconds, nil, library.X509_get0_notAfter(certificate)) == 1,
-            let text = library.BIO_new(library.BIO_s_mem())
+            library.ASN1_TIME_diff(&days, &seconds, nil, library.X509_get0_notAfter(certificate)) == 1
         else { return nil }
+        return CertificateSummary(
+            subject: text(of: library.X509_get_subject_name(certificate)),
+            remainingValidity: .seconds(Int64(days) * 86_400 + Int64(seconds)))
+    }
+
+    private func text(of name: UnsafeRawPointer?) -> String {
+        guard let text = library.BIO_new(library.BIO_s_mem()) else { return "" }
         defer { _ = library.BIO_free(text) }
         // `XN_FLAG_RFC2253`, without the escaping of non-ASCII characters.
-        _ = library.X509_NAME_print_ex(text, library.X509_get_subject_name(certificate), 0, 0x111_0313)
-        return CertificateSummary(
-            subject: String(decoding: library.drain(text), as: UTF8.self).sanitized,
-            remainingValidity: .seconds(Int64(days) * 86_400 + Int64(seconds)))
+        _ = library.X509_NAME_print_ex(text, name, 0, 0x111_0313)
+        return String(decoding: library.drain(text), as: UTF8.self).sanitized
     }
 }

@@ -1,0 +1,78 @@
+import Subprocess
+import Testing
+
+@testable import ZooKeeper
+
+/// A directory of certificates that a test makes with the `openssl` command, and TLS servers that use them.
+///
+/// The servers are `openssl s_server`, which starts much faster than ZooKeeper.
+struct CertificateFiles {
+    let directory: String
+
+    /// `issue NAME ISSUER DAYS [OPTIONS]` writes `NAME.pem` and `NAME.key`. An issuer of `-` signs with the new key.
+    private static let functions = """
+        issue() {
+            name=$1 issuer=$2 days=$3; shift 3
+            [ -e $name.key ] || openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out $name.key
+            [ $issuer = - ] && signer="-key $name.key" || signer="-CA $issuer.pem -CAkey $issuer.key"
+            printf '%s\\n' subjectKeyIdentifier=none authorityKeyIdentifier=none "$@" >extensions
+            openssl req -new -key $name.key -subj "/CN=${name%-*}" |
+                openssl x509 -req $signer -days $days -extfile extensions ${hash:-} -out $name.pem
+        }
+        authority=basicConstraints=CA:TRUE local=subjectAltName=IP:127.0.0.1 elsewhere=subjectAltName=IP:127.0.0.9
+        """
+
+    /// Runs `script`, which can call `issue`, and then `body`. The text of a name after its hyphen is not in the subject.
+    static func with(_ script: String, _ body: (CertificateFiles) async throws -> Void) async throws {
+        try await withDirectory { directory in
+            let files = CertificateFiles(directory: directory)
+            try await files.run(script)
+            try await body(files)
+        }
+    }
+
+    subscript(name: String) -> String { name.isEmpty ? "" : "\(directory)/\(name)" }
+
+    func run(_ script: String) async throws {
+        let result = try await Subprocess.run(
+            .name("sh"), arguments: ["-ec", "cd '\(directory)'\n\(Self.functions)\n\(script)"], output: .discarded,
+            error: .string(limit: 100_000))
+        try #require(result.terminationStatus.isSuccess, "\(result.standardError)")
+    }
+
+    /// Runs a server with the certificate `name`, and calls `body` with a function that connects to it. That function
+    /// returns the reason for a failure.
+    func serving(
+        _ name: String, _ options: [String] = [], _ body: (_ connect: (TLS) async -> String?) async throws -> Void
+    ) async throws {
+        let command = [
+            "s_server", "-accept", "127.0.0.1:0", "-www", "-cert", self["\(name).pem"], "-key", self["\(name).key"],
+        ]
+        _ = try await Subprocess.run(
+            .name("openssl"), arguments: Arguments(command + options), input: .none, output: .sequence,
+            error: .discarded
+        ) { execution in
+            defer { try? execution.send(signal: .kill) }
+            for try await line in execution.standardOutput.strings() where line.hasPrefix("ACCEPT") {
+                let port = try #require(line.split(separator: ":").last.flatMap { UInt16($0) })
+                return try await body { await Self.connect(to: port, $0) }
+            }
+            Issue.record("the server for \(name) did not start")
+        }
+    }
+
+    private static func connect(to port: UInt16, _ tls: TLS) async -> String? {
+        await withCheckedContinuation { continuation in
+            DetachedThread.start("test") {
+                do throws(ZooKeeperError) {
+                    let response = try ServerQuery.send(
+                        Array("GET / HTTP/1.0\r\n\r\n".utf8), toHost: "127.0.0.1", port: port, tls: tls, limit: 4,
+                        timeout: .seconds(60))
+                    continuation.resume(returning: response.text == "HTTP" ? nil : "no response")
+                } catch {
+                    continuation.resume(returning: error.detail)
+                }
+            }
+        }
+    }
+}
