@@ -62,7 +62,7 @@ extension SessionKeeper {
     private func handleRejection(_ error: ZooKeeperError, isNew: Bool) {
         logger.report(.warning, "cannot open a session", metadata: ["zookeeper.error": "\(error)"])
         let waiting = core.withLock { core -> [Waiter] in
-            if isNew { core.rejection = error }
+            if isNew { core.rejection = error } else { core.causeOfLoss = error }
             guard core.permanentRejection != nil else { return [] }
             return core.takeWaiting()
         }

@@ -117,7 +117,9 @@ extension SessionKeeper {
 
     /// Returns the description of a timeout, followed by any known causes.
     func explaining(_ timeout: String) -> String {
-        let errors = core.withLock { [$0.openError, $0.rejection, $0.outage?.tlsError] }.compactMap { $0 }
+        let errors = core.withLock { [$0.openError, $0.rejection ?? $0.causeOfLoss, $0.outage?.tlsError] }.compactMap {
+            $0
+        }
         var causes = errors.map { "\($0.code): \($0.detail)" }
         causes += connectionFailures.map(\.description)
         if core.withLock({ $0.outage != nil && $0.openError?.code != .hostNotFound }) {

@@ -59,7 +59,7 @@ extension SessionKeeper {
         adopt(session)
         core.withLock { core in
             core.establishedSession = session
-            core.rejection = nil
+            (core.rejection, core.causeOfLoss) = (nil, nil)
             core.rejectionCount = 0
             core.lostConnections = 0
         }

@@ -28,6 +28,8 @@ final class SessionKeeper: Sendable {
         var openError: ZooKeeperError?
         /// Why the most recent session was rejected before any request succeeded, or `nil` once a server has responded.
         var rejection: ZooKeeperError?
+        /// Why the servers rejected a session that had been established, until the next one is.
+        var causeOfLoss: ZooKeeperError?
         /// Whether the next session is waiting for its first address.
         var isResolving = false
         /// Whether a timer is scheduled to retry the unresolved host names.

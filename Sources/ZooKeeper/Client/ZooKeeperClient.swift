@@ -71,11 +71,15 @@ public final class ZooKeeperClient: Sendable {
 
     /// Connects using a transport that `makeTransport` creates for each session, ignoring the addresses in the
     /// configuration. If `makeTransport` is `nil`, the C client is used.
+    ///
+    /// - Parameter onStart: Receives the client before it has connected, for a caller that has its own time limit.
     package static func connect(
-        _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
+        _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?,
+        onStart: (ZooKeeperClient) -> Void = { _ in }
     ) async throws(ZooKeeperError) -> ZooKeeperClient {
         guard TimerThread.startIfPossible() else { throw .threadShortage }
         let client = try ZooKeeperClient(configuration, makeTransport: makeTransport)
+        onStart(client)
         do {
             try await client.keeper.firstConnection()
             return client

@@ -32,7 +32,12 @@ extension LockedRun {
             do {
                 // Release the previous term's lease first. Its znode may still exist and would block the new one.
                 await lease?.release()
-                let client = if let client { client } else { try await ZooKeeperClient.connect(plan.configuration) }
+                let client =
+                    if let client { client } else {
+                        try await ZooKeeperClient.connect(plan.configuration, makeTransport: nil) {
+                            continuation.yield(.connecting($0))
+                        }
+                    }
                 continuation.yield(.connected(client))
                 if let skip = await plan.skip(client) { return _ = continuation.yield(.periodSkipped(skip)) }
                 for path in plan.paths { await plan.warnIfOpen(path, client) }
@@ -202,11 +207,9 @@ extension LockedRun {
     mutating func handleConnectTimeout() -> RunOutcome? {
         guard client == nil else { return nil }
         hasTimedOut = true
-        reporter.error(
-            "connect: "
-                + ZooKeeperError.noResponse(
-                    from: plan.configuration.servers, within: plan.connectLimit.brief,
-                    usesTLS: plan.configuration.tls != nil))
+        let text = ZooKeeperError.noResponse(
+            from: plan.configuration.servers, within: plan.connectLimit.brief, usesTLS: plan.configuration.tls != nil)
+        reporter.error("connect: \(connectingClient?.explaining(text) ?? text)")
         return RunOutcome(.failed)
     }
 

@@ -7,6 +7,7 @@ import ZooKeeperLocks
 /// reports the outcome. All inputs arrive as events, which are handled one at a time.
 struct LockedRun {
     enum Event: Sendable {
+        case connecting(ZooKeeperClient)
         case connected(ZooKeeperClient)
         case state(SessionState)
         case position(QueuePosition)
@@ -46,6 +47,8 @@ struct LockedRun {
     let reporter: StatusReporter
     /// When the wait began.
     var waitStart = ContinuousClock.now
+    /// The client before it has connected, which can explain a timeout.
+    var connectingClient: ZooKeeperClient?
     var client: ZooKeeperClient?
     var isConnected = false
     var lease: Lease?
@@ -120,6 +123,7 @@ struct LockedRun {
     /// - Returns: The outcome if the run has finished, or `nil` to continue.
     private mutating func handle(_ event: Event) async -> RunOutcome? {
         switch event {
+        case .connecting(let client): connectingClient = client
         case .connected(let client): handleConnected(client)
         case .state(let state):
             isConnected = state == .connected

@@ -26,6 +26,7 @@ struct SecureKerberosTests {
                     try await SecureKerberosTests.expectKeytabOverridesTheDefaultCache(kdc, configuration)
                     try await SecureKerberosTests.expectSessionKeepsItsPrincipal(kdc, configuration)
                     try await SecureKerberosTests.expectFixedServerPrincipal(kdc, configuration)
+                    try await SecureKerberosTests.expectSessionSurvivesANewServerKey(kdc, configuration)
                     try SecureKerberosTests.expectNoLeak(kdc)
                     await SecureKerberosTests.expectMissingTicketFails(kdc, configuration)
                     try await SecureKerberosTests.expectSilentKDCDelaysOnlyItsSession(kdc, configuration)
@@ -69,18 +70,39 @@ struct SecureKerberosTests {
         unsetenv("KRB5_CLIENT_KTNAME")
         try await kinit("alice", kdc)
         try await ZooKeeperClient.with(configuration) { alice in
-            let session = try #require(alice.keeper.currentSession)
-            let transport = try #require(session.transport.network)
             try await kinit("bob", kdc)
-            transport.suspendConnection()
-            try await Secure.eventually { session.connectionStatus != .connected }
-            transport.resumeConnection()
-            _ = try await alice.get("/for-alice")
-            #expect(alice.keeper.currentSession === session)
+            try await expectReconnectAsAlice(alice)
         }
         try await ZooKeeperClient.with(configuration) { bob in
             await expect(.notAuthorized) { try await bob.get("/for-alice") }
         }
+    }
+
+    private static func expectSessionSurvivesANewServerKey(
+        _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration
+    )
+        async throws
+    {
+        kdc.logIn(as: "alice")
+        try await ZooKeeperClient.with(configuration) { alice in
+            let script = """
+                cd '\(kdc.directory)' && export KRB5_KDC_PROFILE="$KRB5_CONFIG" &&
+                    /usr/sbin/kadmin.local ktadd -k new.keytab zookeeper/localhost && mv new.keytab zookeeper.keytab
+                """
+            let result = try await Subprocess.run(.name("sh"), arguments: ["-c", script], output: .discarded)
+            try #require(result.terminationStatus.isSuccess)
+            try await expectReconnectAsAlice(alice)
+        }
+    }
+
+    private static func expectReconnectAsAlice(_ client: ZooKeeperClient) async throws {
+        let session = try #require(client.keeper.currentSession)
+        let transport = try #require(session.transport.network)
+        transport.suspendConnection()
+        try await Secure.eventually { session.connectionStatus != .connected }
+        transport.resumeConnection()
+        _ = try await client.get("/for-alice")
+        #expect(client.keeper.currentSession === session)
     }
 
     /// The KDC has no principal for the server's address.

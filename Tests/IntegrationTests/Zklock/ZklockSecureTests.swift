@@ -59,6 +59,13 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func connectTimeoutNamesTheStageThatFailed() async throws {
+        try await FakePeer.with(.init(testDescription: "proxy", closes: true)) { peer in
+            let ended = try await Zklock(.quiet(peer.connectString)).run(["run", "--tls", "/x", "--", "true"])
+            #expect(ended.status == 125 && ended.error.contains("without responding to the TLS"), "\(ended.error)")
+        }
+    }
+
     private func checkRuns(_ setup: Setup) async throws {
         try await setup.expect("\"$ZKLOCK\" run -v --private \(setup.options) /x -- echo ran", "ran")
         // The inner runs connect with the inherited variables.

@@ -41,6 +41,18 @@ import Testing
         #expect(started.all.filter { $0 >= HandshakeWorkers.maximumThreads } == [9])
     }
 
+    @Test func handshakeWaitsOnlyForOthersWithTheSameServer() throws {
+        let (gate, (open, peer)) = (HandshakeGate(limit: 1), try StreamSocket.pair())
+        func isAdmitted(_ address: String) -> Bool {
+            (try? gate.pass(to: ServerRoute(address: address), whileOpen: open, onProgress: {}, { true })) ?? false
+        }
+        // The closed socket ends a wait immediately.
+        peer.shutDown()
+        let admitted = try gate.pass(
+            to: ServerRoute(address: "a"), whileOpen: open, onProgress: {}, { [isAdmitted("a"), isAdmitted("b")] })
+        #expect(admitted == [false, true] && isAdmitted("a"))
+    }
+
     @Test func onlyValidHostNamesAreSentAsServerNames() {
         #expect(["zk1", "zk-1.Example.com", "1a"].allSatisfy(TLSEngine.isServerName))
         #expect(!["shop_zk_1", "10.0.0.1", "::1", "a..b", "-a", "a-.b", "é"].contains(where: TLSEngine.isServerName))

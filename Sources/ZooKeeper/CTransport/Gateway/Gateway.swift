@@ -43,7 +43,7 @@ final class Gateway: Sendable {
 
     /// The error with which the gateway has ended the session.
     var rejection: ZooKeeperError? { state.withLock(\.rejection) }
-    /// When the current attempt started, or last received data from its server.
+    /// When the current attempt started, or its server last responded to it or to an attempt that it waits for.
     var lastProgress: Uptime { state.withLock(\.attempt.lastProgress) }
     /// The socket that is connected to the current server.
     var outerSocket: StreamSocket? { state.withLock(\.attempt.outer) }
@@ -86,7 +86,8 @@ final class Gateway: Sendable {
                 return (route, host, state.attempt.number, state.policy.connectionCount)
             }
             let isStarted = workers.submit { [self, weak transport] in
-                guard !inner.isClosedByPeer, let (cause, stage) = open(host, number, outer, inner, timeout) else {
+                guard !inner.isClosedByPeer, let (cause, stage) = open(route, host, number, outer, inner, timeout)
+                else {
                     return
                 }
                 let failure = cause.on(route)
@@ -106,7 +107,8 @@ final class Gateway: Sendable {
 
     /// Performs the handshake and starts the relay. Returns `nil` on success, or the failure and its stage.
     private func open(
-        _ host: String, _ number: Int, _ outer: StreamSocket, _ inner: StreamSocket, _ timeout: Duration
+        _ route: ServerRoute, _ host: String, _ number: Int, _ outer: StreamSocket, _ inner: StreamSocket,
+        _ timeout: Duration
     ) -> (ConnectionFailure, SessionHandshake.Stage)? {
         var stage = SessionHandshake.Stage.connecting
         let handshake = SessionHandshake(
@@ -119,7 +121,8 @@ final class Gateway: Sendable {
         }
         handshake.onProgress(.connecting)
         do {
-            let (channel, response) = try handshake.run()
+            let (channel, response) = try HandshakeGate.shared.pass(
+                to: route, whileOpen: inner, onProgress: { handshake.onProgress(nil) }, handshake.run)
             state.withLock { $0.policy.recordSuccess() }
             try Relay(server: channel, client: inner, response: response).start()
             return nil

@@ -60,7 +60,7 @@ struct SessionHandshake {
             try server.send(([UInt8](integer: requestID) + [UInt8](integer: opcode) + token.framed).framed)
             // The response has a request ID, a zxid and an error code, followed by a token unless there is an error.
             let response = try server.receivePacket(minimumLength: 16)
-            guard response.integer(at: 12) == 0 else { throw sasl.rejection }
+            guard response.integer(at: 12) == 0 else { throw sasl.handleRejection() }
             next = sasl.isComplete ? nil : try sasl.respond(to: Array(response.dropFirst(20)))
         }
     }

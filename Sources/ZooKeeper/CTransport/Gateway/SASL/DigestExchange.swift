@@ -91,7 +91,7 @@ final class DigestExchange: SASLExchange {
         !hasResponded && String(decoding: token.prefix(8), as: UTF8.self).lowercased() == "rspauth="
     }
 
-    var rejection: ConnectionFailure {
+    func handleRejection() -> ConnectionFailure {
         .sasl(
             "the server rejected the SASL user name or password of '\(user)': check them against the server's JAAS "
                 + "configuration, and that the server allows DIGEST-MD5")

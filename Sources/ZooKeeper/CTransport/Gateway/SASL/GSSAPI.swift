@@ -8,6 +8,7 @@ typealias GSSAPI = FunctionTable<czk_gssapi>
 /// The library's description of an error.
 struct KerberosError: Error {
     var reason: String
+    var minorStatus: UInt32 = 0
 }
 
 extension GSSAPI {
@@ -47,7 +48,7 @@ extension GSSAPI {
         var (ignored, position, text): (UInt32, UInt32, czk_gss_buffer) = (0, 0, czk_gss_buffer())
         let (status, type): (UInt32, Int32) = minor == 0 ? (major, 1) : (minor, 2)
         _ = self.gss_display_status(&ignored, status, type, nil, &position, &text)
-        throw KerberosError(reason: String(decoding: take(&text), as: UTF8.self).sanitized)
+        throw KerberosError(reason: String(decoding: take(&text), as: UTF8.self).sanitized, minorStatus: minor)
     }
 
     /// Makes a call that turns `input` into an output buffer, and returns that output.

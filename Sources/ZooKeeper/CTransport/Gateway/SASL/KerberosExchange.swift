@@ -10,6 +10,7 @@ final class KerberosExchange: SASLExchange {
     private let host: String
     private let login: KerberosLogin
     private let context: GSSAPI.Handle
+    private let usesEarlierTickets: Bool
     private var peers: (credential: GSSAPI.Handle, target: GSSAPI.Handle)?
     /// Whether the server has proved its identity, so that only the choice of the security layer remains.
     private var isEstablished = false
@@ -19,13 +20,17 @@ final class KerberosExchange: SASLExchange {
 
     init(with server: SASL.KerberosServer, host: String, login: KerberosLogin) {
         (self.server, self.host, self.login) = (server, host, login)
+        usesEarlierTickets = login.hasTickets
         context = GSSAPI.Handle { [library = login.library] in library.gss_delete_sec_context(&$0, &$1, nil) }
     }
 
-    var rejection: ConnectionFailure {
-        .sasl(
+    func handleRejection() -> ConnectionFailure {
+        var failure = ConnectionFailure.sasl(
             "the server rejected the Kerberos ticket: check that it uses Kerberos, that its keytab is current, and "
-                + "that the clocks agree")
+                + "that the clocks agree. If its key has changed, run kinit again")
+        // The ticket may be older than the server's key, and the next attempt can obtain a new one.
+        if login.discardRenewableTickets(), usesEarlierTickets { failure.code = nil }
+        return failure
     }
 
     func start() throws(ConnectionFailure) -> [UInt8] {
@@ -41,9 +46,15 @@ final class KerberosExchange: SASLExchange {
             try login.adopt(credential)
             return token
         } catch {
-            throw .sasl(
-                "cannot obtain a Kerberos ticket (\(error.reason)): \(login.remedy), and check that the KDC knows the "
-                    + "server's principal")
+            // These numbers are in `<krb5/krb5.h>`.
+            let remedy =
+                switch Int32(bitPattern: error.minorStatus) {
+                case -1_765_328_228: "check that the KDC in krb5.conf is running and reachable"
+                case -1_765_328_377:
+                    "list the server by the host name in the server's principal, or specify that principal"
+                default: login.remedy
+                }
+            throw .sasl("cannot obtain a Kerberos ticket (\(error.reason)): \(remedy)")
         }
     }
 

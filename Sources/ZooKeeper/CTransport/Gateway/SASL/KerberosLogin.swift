@@ -13,10 +13,24 @@ final class KerberosLogin: Sendable {
     private let cache = "MEMORY:zookeeper-\(UInt64.random(in: 0 ... .max))"
     /// The principal of the first ticket that was obtained.
     private let principal = Locked<String?>(nil)
+    private let isFilled = Locked(false)
 
     init(_ library: GSSAPI) { self.library = library }
 
-    deinit {
+    deinit { destroyCache() }
+
+    /// Whether an exchange has obtained tickets since they were last discarded.
+    var hasTickets: Bool { isFilled.withLock { $0 } }
+
+    /// Discards the tickets and returns `true` if there is a keytab with which to obtain new ones.
+    func discardRenewableTickets() -> Bool {
+        guard keytab != nil else { return false }
+        destroyCache()
+        isFilled.withLock { $0 = false }
+        return true
+    }
+
+    private func destroyCache() {
         var (context, handle): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)
         guard library.krb5_init_context(&context) == 0 else { return }
         if library.krb5_cc_resolve(context, cache, &handle) == 0 { _ = library.krb5_cc_destroy(context, handle) }
@@ -25,7 +39,9 @@ final class KerberosLogin: Sendable {
 
     /// Describes where the tickets come from, and how to obtain one.
     var remedy: String {
-        if let keytab { return "check the keytab \(keytab.sanitized) in KRB5_CLIENT_KTNAME" }
+        if let keytab {
+            return "check that KRB5_CLIENT_KTNAME (\(keytab.sanitized)) is a readable keytab with a current key"
+        }
         return principal.withLock { $0 }.map { "run kinit for \($0.sanitized), which is this session's principal" }
             ?? "run kinit or set KRB5_CLIENT_KTNAME to a keytab"
     }
@@ -52,6 +68,7 @@ final class KerberosLogin: Sendable {
         guard first == found else {
             throw KerberosError(reason: "the credential cache has changed to \(found.sanitized)")
         }
+        isFilled.withLock { $0 = true }
         guard keytab == nil else { return }
         // Without the copy, only a reconnect after another principal's `kinit` fails.
         _ = try? library.check { czk_gss_store(library.gss_store_cred_into, $0, credential.pointer, cache) }

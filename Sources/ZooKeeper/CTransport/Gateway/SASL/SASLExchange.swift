@@ -2,14 +2,15 @@
 protocol SASLExchange: AnyObject {
     /// Whether the server has proved its identity, so that the client needs no further token from it.
     var isComplete: Bool { get }
-    /// The failure to report if the server responds with an error.
-    var rejection: ConnectionFailure { get }
 
     /// Returns the first token. With Kerberos, this call blocks until the KDC has responded.
     func start() throws(ConnectionFailure) -> [UInt8]
 
     /// Returns the response to a token from the server, or `nil` if the exchange is complete and needs none.
     func respond(to challenge: [UInt8]) throws(ConnectionFailure) -> [UInt8]?
+
+    /// Returns the failure to report after the server has responded with an error.
+    func handleRejection() -> ConnectionFailure
 }
 
 /// Creates the SASL exchanges of one session.

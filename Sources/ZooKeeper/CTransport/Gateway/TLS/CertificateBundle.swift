@@ -78,9 +78,10 @@ final class CertificateBundle: @unchecked Sendable {
     private func convertPKCS12(_ file: CertificateFile, password: String) throws(ConnectionFailure) -> [UInt8]? {
         guard let store = library.reading(file.bytes, { library.d2i_PKCS12_bio($0, nil) }) else { return nil }
         defer { library.PKCS12_free(store) }
-        if let text = decrypt(store, password: password) { return text }
+        if let text = decrypt(store, password: password) ?? decrypt(store, password: "") { return text }
         guard library.PKCS12_verify_mac(store, password, -1) == 1 else {
-            throw file.failure("it is a PKCS #12 store, which needs the correct password")
+            throw file.failure(
+                "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
         }
         // This applies only to the current thread, so connections never use the older algorithms.
         let previous = library.OSSL_LIB_CTX_set0_default(makeLegacyContext())

@@ -75,7 +75,8 @@ extension TLSEngine {
         guard let certificate = clientCertificate else {
             return "the server requires a client certificate (\(reason)): configure a certificate and its key"
         }
-        let rejection = "the server rejected the client certificate in \(settings.certificateFile)"
+        let rejection =
+            "the server rejected the client certificate '\(certificate.subject)' in \(settings.certificateFile)"
         let clientAuthOrAnyUsage: UInt32 = 0x102
         guard library.X509_get_extended_key_usage(library.SSL_get_certificate(connection)) & clientAuthOrAnyUsage != 0
         else {
