@@ -14,8 +14,8 @@ extension QueueSnapshot {
 }
 
 extension ZooKeeperClient {
-    /// Returns the jobs at `paths`, in the same order. A path is omitted if its record is missing or unreadable, or
-    /// contains other data.
+    /// Returns the jobs at `paths`, in the same order. A path is omitted if it has no job, or if the job's znodes are
+    /// unreadable or contain other data.
     ///
     /// - Parameter onUnknownRecord: Called with the error for each record that this version cannot decode.
     package func jobs(at paths: [NodePath], onUnknownRecord: (ZooKeeperError) -> Void) async throws(ZooKeeperError)
