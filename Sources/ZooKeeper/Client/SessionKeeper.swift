@@ -86,6 +86,7 @@ final class SessionKeeper: Sendable {
         self.makeTransport = makeTransport
         lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
         core = Locked(Core(servers: servers, credentials: configuration.credentials))
+        metrics?.startSampling(self)
         let pause = Duration.milliseconds(100)
         if !DetachedThread.startNow("zk-open", { self.open(retryAfter: pause) }) {
             handleOpenFailure(.threadShortage, retryAfter: pause)

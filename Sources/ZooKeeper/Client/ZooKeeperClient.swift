@@ -1,4 +1,4 @@
-package import Locking
+import Locking
 import Logging
 
 /// A client for a ZooKeeper ensemble.
@@ -23,8 +23,7 @@ public final class ZooKeeperClient: Sendable {
     public let configuration: Configuration
     let keeper: SessionKeeper
     package let serverClock = ServerClock()
-    /// Storage in which a dependent module can keep its per-client state.
-    package let attachment = Locked<(any Sendable)?>(nil)
+    package let attachments = Attachments()
     package let bodyCancellations = BodyCancellations()
     /// Resolves when a shutdown begins.
     package let shutdownBegan = Promise<Void>()

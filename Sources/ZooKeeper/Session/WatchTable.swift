@@ -52,6 +52,13 @@ struct WatchTable {
     /// The number of watches that are registered in the C client or whose registration is pending.
     var count: Int { entries.count }
 
+    /// The part of ``bytes`` that cannot be freed by dropping unused watches.
+    var bytesInUse: Int {
+        var bytes = bytes
+        if mayHaveUnused { entries.forEach { if $1.isUnused { bytes -= size(of: $1.target) } } }
+        return bytes
+    }
+
     /// The number of subscribers that have a handler to call.
     var subscribers: Int {
         var count = 0

@@ -40,13 +40,13 @@ final class LogRouter: Sendable {
 
     private func drain() {
         while true {
-            let next = state.withLock { state in
-                guard state.queue.isEmpty else { return Optional(state.queue.removeFirst()) }
-                state.isDraining = false
-                return nil
+            let batch = state.withLock { state in
+                defer { state.queue = [] }
+                state.isDraining = !state.queue.isEmpty
+                return state.queue
             }
-            guard let next else { return }
-            next()
+            guard !batch.isEmpty else { return }
+            for write in batch { write() }
         }
     }
 }

@@ -3,7 +3,7 @@
 /// A key fits in 48 bits: 24 for the slot index and 24 for the slot's generation, which counts its previous uses. Keys
 /// serve as the context values that the C client passes to callbacks, which makes a late or duplicate callback
 /// harmless.
-struct SlotArray<Value> {
+package struct SlotArray<Value> {
     private struct Slot {
         // The value comes first because the generation often fits in the padding at the end of the value.
         var value: Value?
@@ -17,11 +17,11 @@ struct SlotArray<Value> {
     private var slots: [Slot] = []
     private var free: [UInt32] = []
 
-    init() {}
+    package init() {}
 
     var count: Int { slots.count - free.count }
 
-    mutating func insert(_ value: Value) -> UInt64 {
+    package mutating func insert(_ value: Value) -> UInt64 {
         let index: UInt32
         if let reused = free.popLast() {
             index = reused
@@ -34,7 +34,7 @@ struct SlotArray<Value> {
     }
 
     /// Removes and returns the value, if the key is still valid.
-    mutating func remove(_ key: UInt64) -> Value? {
+    package mutating func remove(_ key: UInt64) -> Value? {
         guard let index = index(of: key), let value = slots[index].value.take() else { return nil }
         release(index)
         return value
@@ -75,7 +75,7 @@ struct SlotArray<Value> {
         }
     }
 
-    func forEach(_ body: (_ key: UInt64, Value) -> Void) {
+    package func forEach(_ body: (_ key: UInt64, Value) -> Void) {
         for (index, slot) in slots.enumerated() {
             if let value = slot.value { body(UInt64(slot.generation) << Self.indexBits | UInt64(index), value) }
         }

@@ -76,22 +76,22 @@ extension HeldResource {
     /// - Returns: `false` if the resource has already been released.
     func markReleased() -> Bool {
         guard let release = withHoldState({ $0.release() }) else { return false }
-        release.hold?.ended()
+        release.hold?.ended(by: nil)
         for timer in release.timers { TimerThread.shared.cancel(timer) }
         for stream in release.streams { stream.finish() }
         for handler in release.handlers { handler() }
         return true
     }
 
-    /// Stores `hold` so that the end of the hold is recorded in the metrics. The hold may already have ended.
-    func trackHold(_ hold: ObservedHold?) {
-        guard let hold else { return }
-        let hasEnded = withHoldState { state in
-            guard state.loss == nil, !state.isReleased else { return true }
+    /// Reports the hold to `metrics` until it ends. It may already have ended.
+    func trackHold(in metrics: LockMetrics?) {
+        guard let hold = metrics.map(ObservedHold.init) else { return }
+        let (hasEnded, loss) = withHoldState { state -> (Bool, LossReason?) in
+            guard state.loss == nil, !state.isReleased else { return (true, state.loss) }
             state.hold = hold
-            return false
+            return (false, nil)
         }
-        if hasEnded { hold.ended(isLost: true) }
+        if hasEnded { hold.ended(by: loss) }
     }
 
     // MARK: After a loss

@@ -77,7 +77,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
         fileprivate let hold: ObservedHold?
 
         func notify() {
-            hold?.ended(isLost: true)
+            hold?.ended(by: reason)
             // Notify the streams first, because one of the handlers cancels the body, which may be waiting for this
             // event.
             for stream in streams {

@@ -4,6 +4,8 @@ import ZooKeeper
 /// The object that backs a lease: a contender, or one turn on a contender that the tasks of a process share.
 protocol LeaseHolder: HeldResource where Event == LeaseEvent {
     var contender: Contender { get }
+    /// The lease's token and the time at which it began, or `nil` before the grant.
+    var grant: (token: FencingToken, time: Uptime)? { get }
 
     /// Returns the reason why the lease was lost, even if the loss has not been reported yet, or `nil` if it was not
     /// lost.
@@ -23,8 +25,21 @@ extension LeaseHolder {
     /// expired.
     func handleLoss(_ reason: LossReason) {
         if let session = contender.session { onRelease(session.delayShutdownForStoppingHolder()) }
-        notifyLoss(reason)
+        if let loss = withHoldState({ $0.recordLoss(reason) }) {
+            // Log first, so that the cause precedes whatever the application logs when it is notified.
+            logLoss(reason)
+            loss.notify()
+        }
         cleanUp(after: reason, validUntil: contender.validUntil) { $0.requestRelease() }
+    }
+
+    private func logLoss(_ reason: LossReason) {
+        guard let (token, time) = grant else { return }
+        let configuration = contender.configuration
+        LossLog.of(contender.client).report(
+            LostHold(
+                path: contender.path, reason: reason, token: token, grantTime: time, recipe: configuration.recipe,
+                name: configuration.metricsName, label: configuration.label, count: contender.driver.paths.count))
     }
 
     /// Logs an error if a body is still running when the time to stop after a loss has elapsed, because its work may

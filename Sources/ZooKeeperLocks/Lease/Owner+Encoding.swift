@@ -1,4 +1,3 @@
-import Locking
 import ZooKeeper
 
 #if canImport(Glibc)
@@ -8,32 +7,34 @@ import Darwin
 #endif
 
 extension Owner {
-    private struct Template {
-        var label: String?
-        var takesTurns: Bool
-        var pid: Int32
-        var tail: [UInt8]
-    }
+    private static let head = Array(#"{"entered":"#.utf8)
+    /// The `host` field with its leading comma.
+    private static let hostField: [UInt8] = {
+        let record = Owner(host: current(label: nil).host, pid: 0, entered: 0).data
+        return Array(record.dropFirst(head.count + 1).dropLast(#","pid":0}"#.utf8.count))
+    }()
 
-    /// The constant part of the most recent record. One cache entry is enough, because most processes use one label.
-    private static let template = Locked<Template?>(nil)
-    private static let head = Array("{\"entered\":".utf8)
-
-    /// Returns the encoded form of ``current(label:)``. A record is written on every acquire, and records differ only
-    /// in the `entered` timestamp, which comes first. The rest is therefore encoded once and cached.
-    static func cachedRecord(label: String?, takesTurns: Bool = false) -> [UInt8] {
-        let pid = getpid()
-        let known = template.withLock { template in
-            template.flatMap {
-                $0.pid == pid && $0.label == label && $0.takesTurns == takesTurns ? $0.tail : nil
-            }
-        }
-        let tail = known ?? tail(label, takesTurns, pid)
+    /// Returns the encoded form of ``current(label:payload:takesTurns:)``, or `nil` if the label needs an escape.
+    ///
+    /// A record is written on every acquire, and `JSONEncoder` would cost more than the rest of the call.
+    private static func plainRecord(label: String?, takesTurns: Bool) -> [UInt8]? {
         var record: [UInt8] = []
-        record.reserveCapacity(head.count + 20 + tail.count)
+        record.reserveCapacity(80 + hostField.count + (label?.utf8.count ?? 0))
         record += head
         record += String(milliseconds).utf8
-        record += tail
+        record += hostField
+        if let label {
+            guard label.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) else {
+                return nil
+            }
+            record += #","label":""#.utf8
+            record += label.utf8
+            record.append(UInt8(ascii: "\""))
+        }
+        record += #","pid":"#.utf8
+        record += String(getpid()).utf8
+        if takesTurns { record += #","takesTurns":true"#.utf8 }
+        record.append(UInt8(ascii: "}"))
         return record
     }
 
@@ -43,15 +44,14 @@ extension Owner {
     static func record(
         _ configuration: QueueConfiguration, takesTurns: Bool = false, holding nodes: [NodePath]? = nil
     ) -> [UInt8] {
+        let plain = configuration.payload == nil ? plainRecord(label: configuration.label, takesTurns: takesTurns) : nil
         var record =
-            configuration.payload == nil
-            ? cachedRecord(label: configuration.label, takesTurns: takesTurns)
-            : current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
+            plain ?? current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
         if let nodes { add(nodes, to: &record) }
         return record
     }
 
-    /// Adds ``holding`` to an encoded record, so that a nested acquire can use the cached encoding too.
+    /// Adds ``holding`` to an encoded record, so that a nested acquire can avoid `JSONEncoder` too.
     private static func add(_ nodes: [NodePath], to record: inout [UInt8]) {
         let (quote, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "\\"))
         // Replace the closing brace.
@@ -68,13 +68,5 @@ extension Owner {
             record.append(quote)
         }
         record += "]}".utf8
-    }
-
-    private static func tail(_ label: String?, _ takesTurns: Bool, _ pid: Int32) -> [UInt8] {
-        var owner = current(label: label, takesTurns: takesTurns)
-        owner.entered = 0
-        let tail = Array(owner.data.dropFirst(head.count + 1))
-        template.withLock { $0 = Template(label: label, takesTurns: takesTurns, pid: pid, tail: tail) }
-        return tail
     }
 }

@@ -33,16 +33,14 @@ import ZooKeeper
         #expect(Owner(owner.data) == owner)
     }
 
-    @Test func cachedRecordMatchesTheFullyEncodedRecord() throws {
-        for label in [nil, "nightly", "nightly", "a \"b\" / ü 🎯 \n", "", nil] {
-            let written = try #require(Owner(Owner.cachedRecord(label: label)))
-            var expected = Owner.current(label: label)
-            #expect(written.entered <= expected.entered && written.entered > expected.entered - 60_000)
-            expected.entered = written.entered
-            #expect(written == expected)
-            #expect(Owner.cachedRecord(label: label).count == expected.data.count)
-            #expect(Owner(Owner.cachedRecord(label: label, takesTurns: true))?.takesTurns == true)
-        }
+    @Test(arguments: [nil, "nightly", "a / ü 🎯 \u{7F}", "a \"b\"", "a\\", "a\n", ""], [false, true])
+    func recordMatchesTheFullyEncodedRecord(label: String?, takesTurns: Bool) throws {
+        let record = Owner.record(QueueConfiguration(label: label), takesTurns: takesTurns)
+        let written = try #require(Owner(record))
+        var expected = Owner.current(label: label, takesTurns: takesTurns)
+        #expect(written.entered <= expected.entered && written.entered > expected.entered - 60_000)
+        expected.entered = written.entered
+        #expect(record == expected.data)
     }
 
     @Test(arguments: [

@@ -49,7 +49,7 @@ extension ZooKeeperClient {
             if found == permits, try await !hasReserve(semaphore.path, retry) { return }
             let queue = try wrappingErrors { () throws(ZooKeeperError) in
                 try LockQueue(
-                    semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options),
+                    semaphore.path, client: self, configuration: QueueConfiguration(semaphore.options, for: .semaphore),
                     policy: .allPermits(of: found),
                     operation: "semaphore")
             }
@@ -100,7 +100,8 @@ extension ZooKeeperClient {
             // order could deadlock.
             let pathLease = try await wrappingErrors { [options] () throws(ZooKeeperError) in
                 try LockQueue(
-                    lock.path, client: self, configuration: QueueConfiguration(options), policy: .exclusive,
+                    lock.path, client: self, configuration: QueueConfiguration(options, for: .stripedLock),
+                    policy: .exclusive,
                     parentData: old,
                     operation: "change of stripes")
             }.acquire(timeout: timeout?.remaining(since: begin), onPosition: nil, file: #fileID, line: #line)

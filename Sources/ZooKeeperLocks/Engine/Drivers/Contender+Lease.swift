@@ -6,6 +6,10 @@ import ZooKeeper
 extension Contender: LeaseHolder {
     var contender: Contender { self }
 
+    var grant: (token: FencingToken, time: Uptime)? {
+        state.withLock { $0.grant.map { (FencingToken(rawValue: $0.own.czxid), $0.time) } }
+    }
+
     func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
         state.withLock { body(&$0.holdState) }
     }

@@ -4,6 +4,9 @@ import ZooKeeper
 ///
 /// This is a class so that all contenders created from it share one copy of the path, client and configuration.
 final class LockQueue: Sendable {
+    /// The number of bytes that a lock's path must leave for the name of a contender.
+    static let reservedNameLength = 128
+
     let path: NodePath
     let client: ZooKeeperClient
     let configuration: QueueConfiguration
@@ -19,7 +22,7 @@ final class LockQueue: Sendable {
         _ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration, policy: QueuePolicy,
         parentData: [UInt8]? = nil, operation: String
     ) throws(ZooKeeperError) {
-        try configuration.validate(for: path, reservedNameLength: 128, operation: operation)
+        try configuration.validate(for: path, reservedNameLength: Self.reservedNameLength, operation: operation)
         guard configuration.turns == nil || policy.claim == .exclusive else {
             throw ZooKeeperError(
                 .invalidArgument, operation: operation, path: path,
@@ -30,7 +33,7 @@ final class LockQueue: Sendable {
         self.configuration = configuration
         self.policy = policy
         self.parentData = parentData ?? policy.parentData
-        metrics = LockMetrics.of(client)
+        metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
     }
 
     /// Creates a copy of `other` with a different policy.
@@ -43,12 +46,27 @@ final class LockQueue: Sendable {
         parentData = policy.parentData
     }
 
+    private init(_ other: LockQueue, label: String) {
+        var configuration = other.configuration
+        configuration.label = label
+        (path, client, self.configuration) = (other.path, other.client, configuration)
+        (policy, parentData, metrics) = (other.policy, other.parentData, other.metrics)
+    }
+
+    /// Returns the queue to use for a call in the current task; see ``Owner/withLabel(_:isolation:_:)``.
+    @inline(never) func withScopedLabel() throws(LockError) -> LockQueue {
+        guard let label = Owner.scopedLabel, !configuration.recipe.isLongRunning else { return self }
+        if let error = Owner.labelError(label, operation: "acquire", path: path) { throw .session(error) }
+        return LockQueue(self, label: label)
+    }
+
     /// See ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
     func acquire(
         timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
+        let queue = try withScopedLabel()
         let plan = try WaitPlan(self, timeout: timeout)
-        return try await wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
+        return try await wait(for: queue.contender(plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
     /// Enters `contender` into its queues and waits for the lease.
@@ -73,7 +91,7 @@ final class LockQueue: Sendable {
             return lease
         }
         let error = plan.explaining(await contender.error())
-        wait.ended(with: error)
+        wait.ended(with: error, timeout: plan.timeout)
         throw error
     }
 

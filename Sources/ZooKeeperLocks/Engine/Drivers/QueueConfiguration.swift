@@ -31,6 +31,8 @@ struct QueueConfiguration: Sendable {
     var isWithinRecipe = false
     /// The path of the keyed lock that this queue belongs to, if any.
     var keyedParent: NodePath?
+    var recipe = RecipeKind.lock
+    var metricsName: String?
     var injectedBugs = InjectedBugs.none
 
     /// The policy of an exclusive lock with these settings.
@@ -41,7 +43,7 @@ struct QueueConfiguration: Sendable {
     /// Checks the settings and the path of a recipe.
     ///
     /// - Parameters:
-    ///   - roomForNames: The maximum length in bytes of the znode names that the recipe appends to `path`.
+    ///   - reservedNameLength: The maximum length in bytes of the znode names that the recipe appends to `path`.
     ///   - operation: The name of the recipe, for error messages.
     func validate(for path: NodePath, reservedNameLength: Int, operation: String) throws(ZooKeeperError) {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
@@ -53,10 +55,11 @@ struct QueueConfiguration: Sendable {
                 .invalidPath, operation: operation, path: path,
                 detail: "the path is too long: leave \(reservedNameLength) bytes for the names of its child znodes")
         }
-        guard label?.utf8.count ?? 0 <= Owner.maximumLabelLength else {
-            throw ZooKeeperError(
-                .dataTooLarge, operation: operation, path: path,
-                detail: "the label exceeds the limit of \(Owner.maximumLabelLength) bytes")
+        if let error = Owner.labelError(label, operation: operation, path: path) { throw error }
+        if let metricsName, !MetricsName.isValid(metricsName) {
+            throw invalidArgument(
+                "metricsName must have between 1 and \(MetricsName.maximumLength) characters, and only ASCII letters, "
+                    + "digits, '_', '-', '.' and '/'")
         }
         guard payload?.count ?? 0 <= Owner.maximumPayloadLength else {
             throw ZooKeeperError(

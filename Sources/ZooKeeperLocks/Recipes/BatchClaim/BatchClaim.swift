@@ -40,6 +40,8 @@ public struct BatchClaim: Sendable {
         /// lost. At 110% of the limit, its items become available to other workers, whether or not the owner has
         /// stopped.
         public var maximumHold: Duration?
+        /// The name under which the recipe appears in metrics. See ``DistributedLock/Options/metricsName``.
+        public var metricsName: String?
 
         /// Creates the default options.
         public init() {}
@@ -65,6 +67,7 @@ public struct BatchClaim: Sendable {
     public let client: ZooKeeperClient
     /// The options that the batch claim was created with.
     public let options: Options
+    let metrics: LockMetrics?
 
     /// The maximum length of an item's name, in UTF-8 bytes.
     public static let maximumItemLength = 512
@@ -74,13 +77,18 @@ public struct BatchClaim: Sendable {
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
         try QueueConfiguration(
-            label: options.label, payload: options.payload, acl: options.acl, maximumHold: options.maximumHold
+            label: options.label, payload: options.payload, acl: options.acl, maximumHold: options.maximumHold,
+            metricsName: options.metricsName
         )
         .validate(for: path, reservedNameLength: ClaimPaths.maximumSuffixLength, operation: "batch claim")
         self.path = path
         self.client = client
         self.options = options
+        metrics = LockMetrics.of(.batchClaim, named: options.metricsName, at: path, client)
     }
+
+    /// The label for a claim by the current task; see ``Owner/withLabel(_:isolation:_:)``.
+    var currentLabel: String? { Owner.scopedLabel ?? options.label }
 
     /// Claims up to `count` of `items` in the order given, skipping items that another owner holds.
     ///
@@ -210,6 +218,7 @@ public struct BatchClaim: Sendable {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail)
         }
+        if let error = Owner.labelError(currentLabel, operation: "batch claim", path: path) { return error }
         guard count >= 0 else {
             return invalidArgument("the number of items to claim must not be negative, but is \(count)")
         }

@@ -44,7 +44,7 @@ final class ClaimRun: Sendable {
         self.items = items
         self.deadline = deadline
         self.ticket = ticket
-        record = Owner.current(label: recipe.options.label, payload: recipe.options.payload).data
+        record = Owner.current(label: recipe.currentLabel, payload: recipe.options.payload).data
         core = Locked(Core(round: ClaimRound(items, wanted: wanted)))
     }
 

@@ -12,7 +12,7 @@ extension ClaimedBatch {
         guard !claimed.isEmpty else { return }
         let (observer, link) = session.observe(delaysShutdown: true) { [weak self] in self?.sessionChanged($0) }
         core.withLock { $0.observer = observer }
-        trackHold(ObservedHold(recipe.client))
+        trackHold(in: recipe.metrics)
         for index in claimed.indices {
             let monitoredNode = session.startMonitoring(claimed[index].paths.marker) { [weak self] end in
                 switch end {
@@ -70,14 +70,26 @@ extension ClaimedBatch {
 
     private func loseItem(_ index: Int) {
         let event = ClaimEvent.itemLost(items[index].id)
-        let (streams, loss) = core.withLock { core -> ([HoldState<ClaimEvent>.Stream], HoldState<ClaimEvent>.Loss?) in
-            guard core.itemStates[index] == .held else { return ([], nil) }
+        let outcome = core.withLock {
+            core -> (streams: [HoldState<ClaimEvent>.Stream], loss: HoldState<ClaimEvent>.Loss?)? in
+            guard core.itemStates[index] == .held else { return nil }
             core.itemStates[index] = .lost(.nodeDeleted)
             core.heartbeatNodes[index] = nil
             return (core.holdState.record(event), core.holdsAnyItem ? nil : core.holdState.recordLoss(.nodeDeleted))
         }
+        guard let (streams, loss) = outcome else { return }
+        logLoss(of: [index], .nodeDeleted)
         for stream in streams { stream.yield(event) }
-        if let loss { handleLoss(loss) }
+        if let loss { handleLoss(loss) } else { withHoldState(\.hold)?.recordPartialLoss(.nodeDeleted) }
+    }
+
+    private func logLoss(of indices: [Int], _ reason: LossReason) {
+        guard let first = indices.first.map({ items[$0] }) else { return }
+        LossLog.of(recipe.client).report(
+            LostHold(
+                path: path, reason: reason, token: first.fencingToken, grantTime: Uptime(claimedAt),
+                recipe: .batchClaim,
+                name: recipe.options.metricsName, label: label, item: first.id, count: indices.count))
     }
 
     /// Notifies observers that the batch is lost, and schedules the removal of its claims for when the lease has ended.
@@ -118,14 +130,14 @@ extension ClaimedBatch: HeldResource {
     }
 
     func endEarly(_ reason: LossReason) {
-        let loss = core.withLock { core -> HoldState<ClaimEvent>.Loss? in
-            guard core.holdsAnyItem else { return nil }
-            for index in core.itemStates.indices where core.itemStates[index] == .held {
-                core.itemStates[index] = .lost(reason)
-            }
-            return core.holdState.recordLoss(reason)
+        let (lost, loss) = core.withLock { core -> ([Int], HoldState<ClaimEvent>.Loss?) in
+            let held = core.itemStates.indices.filter { core.itemStates[$0] == .held }
+            for index in held { core.itemStates[index] = .lost(reason) }
+            return (held, held.isEmpty ? nil : core.holdState.recordLoss(reason))
         }
-        if let loss { handleLoss(loss) }
+        guard let loss else { return }
+        logLoss(of: lost, reason)
+        handleLoss(loss)
     }
 
     func forceRelease(after limit: Duration) {

@@ -58,7 +58,9 @@ public final class ClaimedBatch: Sendable {
     let session: Session
     let claimed: [Claimed]
     let core: Locked<Core>
-    private let claimedAt = ContinuousClock.now
+    let claimedAt = ContinuousClock.now
+    /// The label of the call that claimed the batch.
+    let label: String?
     private let indices: [NodePath: Int]
     private let origin: (file: String, line: Int)
 
@@ -67,6 +69,7 @@ public final class ClaimedBatch: Sendable {
         self.session = session
         self.claimed = claimed
         origin = (file, line)
+        label = recipe.currentLabel
         items = claimed.map(\.item)
         // Compare names by their bytes, as the server does.
         indices = Dictionary(

@@ -1,4 +1,3 @@
-import Logging
 public import ZooKeeper
 
 /// Elects one leader from any number of candidates across processes. The earliest candidate is the leader until it
@@ -35,6 +34,14 @@ public struct LeaderElection: Sendable {
         public var waitsForConfirmedLease = true
         /// The maximum length of one leadership term. See ``DistributedLock/Options/maximumHold``.
         public var maximumTerm: Duration?
+        /// How long the leader's work may continue after a request to resign, such as `zklock revoke`, or `nil` to leave
+        /// the response to that work.
+        ///
+        /// When the time has passed, ``LeaderElection/run(isolation:file:line:_:)`` cancels the work. The candidate
+        /// resigns once the work has ended, and rejoins behind all other candidates. An elected service is also notified
+        /// immediately, as in a graceful shutdown. If the service is created without a lease, and so cannot see the
+        /// request itself, `nil` means 5 seconds.
+        public var revocationGracePeriod: Duration?
 
         /// Creates the default options.
         public init() {}
@@ -76,8 +83,13 @@ public struct LeaderElection: Sendable {
     init(
         _ path: NodePath, client: ZooKeeperClient, options: Options, leadsService: Bool
     ) throws(ZooKeeperError) {
+        if let period = options.revocationGracePeriod, period < .zero {
+            throw ZooKeeperError(
+                .invalidArgument, operation: "election", path: path,
+                detail: "revocationGracePeriod must not be negative, but is \(period)")
+        }
         self.options = options
-        var configuration = QueueConfiguration()
+        var configuration = QueueConfiguration(recipe: .election)
         configuration.label = options.label
         configuration.payload = options.data.isEmpty ? nil : options.data
         configuration.acl = options.acl
@@ -120,10 +132,15 @@ public struct LeaderElection: Sendable {
     public func campaign(
         timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> Lease {
-        let candidacy = ObservedCandidacy(lock.queue)
+        try await campaign(timeout: timeout, resignsOnRequest: false, file: file, line: line)
+    }
+
+    private func campaign(
+        timeout: Duration?, resignsOnRequest: Bool, file: String, line: Int
+    ) async throws(LockError) -> Lease {
+        let reporter = TermReporter(self)
         let lease = try await lock.acquire(timeout: timeout, file: file, line: line)
-        candidacy.elected(with: lease)
-        logTerm(of: lease)
+        reporter.reportTerm(of: lease, resignsOnRequest: resignsOnRequest)
         return lease
     }
 
@@ -133,6 +150,7 @@ public struct LeaderElection: Sendable {
     /// - If leadership is lost, `lead` is cancelled. After it finishes, the candidate rejoins the election with a new
     ///   token.
     /// - If `lead` returns on its own, the candidate resigns and rejoins behind all other candidates.
+    /// - If the leader is asked to resign, `lead` is cancelled after ``Options/revocationGracePeriod``, if that is set.
     /// - If the calling task is cancelled, or the client or the task's service shuts down, `lead` is cancelled. This
     ///   method returns after `lead` has finished and the candidate has resigned.
     ///
@@ -152,21 +170,10 @@ public struct LeaderElection: Sendable {
         while !Task.isCancelled, !isShuttingDown {
             var elected = ContinuousClock.now
             do {
-                let lease = try await campaign(file: file, line: line)
+                let lease = try await campaign(
+                    timeout: nil, resignsOnRequest: options.revocationGracePeriod != nil, file: file, line: line)
                 elected = .now
-                try await lease.run(
-                    { lease in
-                        // This candidate may have been elected only because another candidate on the same client
-                        // resigned for the shutdown.
-                        guard !isShuttingDown else { return }
-                        do {
-                            try await lead(lease)
-                        } catch  where lease.currentLoss() != nil {
-                            // The lease is lost, so treat any error from `lead` as a result of its cancellation.
-                            reportLateError(error)
-                            throw CancellationError()
-                        }
-                    }, isolation: isolation)
+                try await lease.run({ try await runTerm(of: $0, lead) }, isolation: isolation)
             } catch LockError.lost(path, _, token: _) {
                 // Rejoin the election.
             } catch  where (Task.isCancelled || isShuttingDown) && error.isCancellation {
@@ -175,8 +182,29 @@ public struct LeaderElection: Sendable {
                 return
             }
             let pause = backoff.pause(afterTermOf: .now - elected)
-            if backoff.shouldWarn { warnOfShortTerms(backoff.shortTerms, pause: pause) }
+            if backoff.shouldWarn { TermReporter(self).reportShortTerms(backoff.shortTerms, pause: pause) }
             if pause > .zero { await wait(for: pause) }
+        }
+    }
+
+    private func runTerm(of lease: Lease, _ lead: (Lease) async throws -> Void) async throws {
+        var mustResign: Bool { options.revocationGracePeriod != nil && lease.revocation != nil }
+        // This candidate may have been elected only because another candidate on the same client resigned for the
+        // shutdown. It may also have been asked to resign while it was waiting.
+        guard !isShuttingDown, !mustResign else { return }
+        let limit = options.revocationGracePeriod.map { period in
+            let body = RunningBody.enclosing.last?.body
+            return lease.whenRevoked {
+                try await Task.sleep(for: period.bounded)
+                body?.cancel()
+            }
+        }
+        defer { limit?.cancel() }
+        do {
+            try await lead(lease)
+        } catch  where mustResign || lease.currentLoss() != nil {
+            // Treat any error from `lead` as a result of stopping it. If the lease is lost, the caller throws that.
+            TermReporter(self).reportLateError(error)
         }
     }
 
@@ -195,48 +223,19 @@ public struct LeaderElection: Sendable {
     }
 
     private var isShuttingDown: Bool { client.isShuttingDown || ServiceShutdown.hasBegun }
-
-    // MARK: Logging
-
-    private func logTerm(of lease: Lease) {
-        let logger = client.configuration.logger
-        let metadata: Logger.Metadata = [
-            "zookeeper.lock.path": "\(path)", "zookeeper.lock.token": "\(lease.fencingToken)",
-        ]
-        logger.report(.info, "became the leader", metadata: metadata)
-        _ = lease.holder.onLoss { reason in
-            logger.report(.warning, "lost the leadership (\(reason))", metadata: metadata)
-        }
-        lease.holder.onRelease { [weak holder = lease.holder] in
-            if holder?.withHoldState(\.loss) == nil {
-                logger.report(.info, "resigned as the leader", metadata: metadata)
-            }
-        }
-    }
-
-    private func warnOfShortTerms(_ count: Int, pause: Duration) {
-        client.configuration.logger.report(
-            .warning,
-            "leadership keeps ending within a second, so the candidate backs off; check why the leader's work returns",
-            metadata: [
-                "zookeeper.lock.path": "\(path)", "zookeeper.election.short-terms": "\(count)",
-                "zookeeper.election.pause": "\(pause)",
-            ])
-    }
-
-    private func reportLateError(_ error: any Error) {
-        if case LockError.lost(path, _, _) = error { return }
-        guard !error.isCancellation else { return }
-        client.configuration.logger.report(
-            .notice, "the leader's work threw an error after leadership was lost",
-            metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\(error)"])
-    }
 }
 
 extension Lease {
     /// Resigns so that the next candidate can become the leader. Equivalent to ``release()``.
     public func resign() async {
         await release()
+    }
+
+    /// Starts a task that runs `action` after the first revocation request, unless the lease ends first.
+    func whenRevoked(_ action: @escaping @Sendable () async throws -> Void) -> Task<Void, any Error> {
+        Task.detached { [events] in
+            for await case .revocationRequested in events { return try await action() }
+        }
     }
 }
 

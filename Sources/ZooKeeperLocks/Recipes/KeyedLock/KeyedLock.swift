@@ -35,7 +35,7 @@ public struct KeyedLock: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
-        var configuration = QueueConfiguration(options)
+        var configuration = QueueConfiguration(options, for: .keyedLock)
         configuration.keyedParent = path
         configuration.isWithinRecipe = true
         // Escaping can triple the length of a key, and a contender's name follows it.
@@ -45,6 +45,8 @@ public struct KeyedLock: Sendable {
         self.path = path
         self.client = client
         self.configuration = configuration
+        // Create the series before the first call, so that a monitoring system sees them increase.
+        _ = LockMetrics.of(.keyedLock, named: options.metricsName, at: path, client)
     }
 
     /// Returns the path of a key's queue, for use with `zklock`, inspection or another library.
@@ -64,6 +66,15 @@ public struct KeyedLock: Sendable {
     public static func key(of path: NodePath) -> String? { KeyName.key(for: String(path.name)) }
 
     // MARK: One key
+
+    /// Returns the lock for one key, for code that takes a ``Lockable`` and for revoking or breaking that key.
+    ///
+    /// Using the result is the same as passing `key` to the other methods. This does not contact the servers.
+    ///
+    /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long.
+    public func lock(for key: String) throws(ZooKeeperError) -> DistributedLock {
+        try DistributedLock(path(of: key), client: client, configuration: configuration)
+    }
 
     /// Acquires the lock for `key`, runs `body`, and releases it.
     ///
@@ -319,7 +330,7 @@ public struct KeyedLock: Sendable {
 
     private func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
         do {
-            return try DistributedLock(path(of: key), client: client, configuration: configuration)
+            return try lock(for: key)
         } catch {
             throw .session(error)
         }

@@ -4,7 +4,7 @@ extension DistributedLock {
     /// The options for a lock. Most other recipes use the same options.
     public struct Options: Sendable {
         /// A description of the application, shown to clients that inspect the queue. The limit is 4096 bytes. See
-        /// ``Owner/label``.
+        /// ``Owner/label``, and ``Owner/withLabel(_:isolation:_:)`` for a label that differs between calls.
         public var label: String?
         /// Application-defined data, such as an address, for clients that inspect the queue. The limit is 65536 bytes,
         /// and every client that inspects the queue downloads it. See ``Owner/payload``.
@@ -69,6 +69,12 @@ extension DistributedLock {
         /// Whether tasks are served in FIFO order across all processes, or the tasks of this process share one position
         /// in the queue and take turns.
         public var fairness = Fairness.strict
+        /// The name under which the lock appears in metrics and in the log of a loss, such as `orders`. Locks with the
+        /// same recipe and name share their series, so use a fixed name that contains no key or ID.
+        ///
+        /// The name has at most 64 characters, which are ASCII letters, digits, `_`, `-`, `.` and `/`. Without one, the
+        /// lock is reported as `unnamed`. See <doc:Observability>.
+        public var metricsName: String?
 
         /// Only the soak test sets this, to verify that its checker detects the injected bug.
         var injectedBugs = InjectedBugs.none
@@ -162,7 +168,7 @@ extension DistributedLock {
 }
 
 extension QueueConfiguration {
-    init(_ options: DistributedLock.Options) {
+    init(_ options: DistributedLock.Options, for recipe: RecipeKind) {
         self.init(
             label: options.label, payload: options.payload, acl: options.acl,
             waitsForConfirmedLease: options.waitsForConfirmedLease, maximumHold: options.maximumHold,
@@ -170,6 +176,7 @@ extension QueueConfiguration {
         if case .perProcess(let maxConsecutive, let linger) = options.fairness {
             turns = TurnLimits(maxConsecutive: maxConsecutive, linger: linger)
         }
+        (self.recipe, metricsName) = (recipe, options.metricsName)
         injectedBugs = options.injectedBugs
     }
 }
@@ -188,6 +195,7 @@ extension DistributedLock.Options {
         if let turns = configuration.turns {
             fairness = .perProcess(maxConsecutive: turns.maxConsecutive, linger: turns.linger)
         }
+        metricsName = configuration.metricsName
         injectedBugs = configuration.injectedBugs
     }
 }

@@ -43,7 +43,7 @@ public struct DistributedLock: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidPath`, `invalidArgument`, `dataTooLarge` or `invalidACL`.
     public init(_ path: NodePath, client: ZooKeeperClient, options: Options = Options()) throws(ZooKeeperError) {
-        try self.init(path, client: client, configuration: QueueConfiguration(options))
+        try self.init(path, client: client, configuration: QueueConfiguration(options, for: .lock))
     }
 
     init(_ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration) throws(ZooKeeperError) {

@@ -76,12 +76,13 @@ public struct MultiLock: Sendable {
         guard options.fairness == .strict else {
             throw invalidArgument("taking turns within a process could cause deadlocks; set `fairness` to `.strict`")
         }
-        var configuration = QueueConfiguration(options)
+        let recipe: RecipeKind = stripes != nil ? .stripedLock : keyedParent != nil ? .keyedLock : .multiLock
+        var configuration = QueueConfiguration(options, for: recipe)
         configuration.keyedParent = keyedParent
         let policy = configuration.exclusivePolicy
         for path in self.paths.dropFirst() {
-            _ = try LockQueue(
-                path, client: client, configuration: configuration, policy: policy, operation: operation)
+            try configuration.validate(
+                for: path, reservedNameLength: LockQueue.reservedNameLength, operation: operation)
         }
         queue = try LockQueue(
             first, client: client, configuration: configuration, policy: policy, operation: operation)
@@ -125,11 +126,14 @@ public struct MultiLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
+        let queue = try queue.withScopedLabel()
         let plan = try WaitPlan(queue, paths: paths, timeout: timeout)
-        return try await queue.wait(for: contender(plan, onPosition: onPosition), plan, file: file, line: line)
+        return try await queue.wait(for: contender(queue, plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
-    private func contender(_ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?) -> Contender {
+    private func contender(_ queue: LockQueue, _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?)
+        -> Contender
+    {
         let onlyIfAvailable = plan.timeout == .zero
         let driver = MultiLockDriver(
             queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, nested: plan.nested,

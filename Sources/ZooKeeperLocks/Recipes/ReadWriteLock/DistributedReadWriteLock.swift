@@ -61,12 +61,12 @@ public struct DistributedReadWriteLock: Sendable {
         self.options = options
         readLock = try Side(
             queue: LockQueue(
-                path, client: client, configuration: QueueConfiguration(options),
+                path, client: client, configuration: QueueConfiguration(options, for: .readLock),
                 policy: QueuePolicy(claim: .read, naming: options.naming),
                 operation: "read lock"))
         writeLock = try Side(
             queue: LockQueue(
-                path, client: client, configuration: QueueConfiguration(options),
+                path, client: client, configuration: QueueConfiguration(options, for: .writeLock),
                 policy: QueuePolicy(claim: .write, naming: options.naming),
                 operation: "write lock"))
     }

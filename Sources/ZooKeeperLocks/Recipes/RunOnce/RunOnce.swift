@@ -44,6 +44,8 @@ public struct RunOnce: Sendable {
         /// The maximum duration of one computation, which must be at least one second. See
         /// ``DistributedLock/Options/maximumHold``.
         public var maximumHold: Duration?
+        /// The name under which the recipe appears in metrics. See ``DistributedLock/Options/metricsName``.
+        public var metricsName: String?
 
         /// Creates the default options.
         public init() {}
@@ -105,6 +107,7 @@ public struct RunOnce: Sendable {
         configuration.label = options.label
         configuration.acl = options.acl
         configuration.isWithinRecipe = true
+        (configuration.recipe, configuration.metricsName) = (.runOnce, options.metricsName)
         configuration.waitsForConfirmedLease = options.waitsForConfirmedLease
         configuration.maximumHold = options.maximumHold
         lock = try DistributedLock(path.appending("lock"), client: client, configuration: configuration)

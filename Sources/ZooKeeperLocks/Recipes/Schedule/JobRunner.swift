@@ -37,8 +37,8 @@ struct JobRunner {
         while !isStopping {
             do {
                 guard try await pass(isolation: isolation, body) else { return }
-            } catch LockError.lost(_, let reason, _) {
-                reporter.log(.warning, "a scheduled job lost its lock (\(reason))")
+            } catch LockError.lost {
+                // The loss has been logged. The next pass finds out whether the period must be repeated.
             } catch let error as LockError where error.isTimeout {
                 reporter.log(
                     .warning,

@@ -72,7 +72,8 @@ public struct DistributedSemaphore: Sendable {
                 .invalidArgument, "`naming` must be `.curator`, because no other library has a compatible semaphore")
         }
         queue = try LockQueue(
-            path, client: client, configuration: QueueConfiguration(options), policy: .permits(1, of: permits),
+            path, client: client, configuration: QueueConfiguration(options, for: .semaphore),
+            policy: .permits(1, of: permits),
             operation: "semaphore")
         guard options.acl.contains(where: { $0.permissions.contains(.write) }) else {
             throw makeError(

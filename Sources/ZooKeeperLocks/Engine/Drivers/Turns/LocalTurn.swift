@@ -8,6 +8,7 @@ final class LocalTurn: LeaseHolder {
 
     let turn: Turn
     let contender: Contender
+    private let start = Uptime.now
     private let turns: ProcessTurns
     private let holdState: Locked<HoldState<LeaseEvent>>
 
@@ -18,6 +19,8 @@ final class LocalTurn: LeaseHolder {
         self.turns = turns
         holdState = Locked(HoldState(stickyEvent: revocation))
     }
+
+    var grant: (token: FencingToken, time: Uptime)? { (turn.token, start) }
 
     func withHoldState<R: Sendable>(_ body: (inout HoldState<LeaseEvent>) -> R) -> R {
         holdState.withLock { body(&$0) }

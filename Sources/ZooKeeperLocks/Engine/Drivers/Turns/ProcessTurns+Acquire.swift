@@ -30,7 +30,7 @@ extension ProcessTurns {
             observed.ended(with: lease, isHandover: true)
             return lease
         } catch {
-            observed.ended(with: error)
+            observed.ended(with: error, timeout: timeout)
             throw error
         }
     }

@@ -15,6 +15,7 @@ extension ProcessTurns {
         var naming: ContenderNaming
         var awaitsRelease: Bool
         var keyedParent: NodePath?
+        var metricsName: String?
 
         init(_ lockQueue: LockQueue) {
             let configuration = lockQueue.configuration
@@ -28,6 +29,7 @@ extension ProcessTurns {
             naming = configuration.naming
             awaitsRelease = configuration.awaitsRelease
             keyedParent = configuration.keyedParent
+            metricsName = configuration.metricsName
         }
     }
 

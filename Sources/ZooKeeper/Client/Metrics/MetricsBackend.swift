@@ -12,7 +12,7 @@ package final class MetricsBackend: Sendable {
     package final class Gauge: Sendable {
         private let meter: Locked<Meter>
 
-        fileprivate init(_ meter: Meter) { self.meter = Locked(meter) }
+        package init(_ meter: Meter) { self.meter = Locked(meter) }
 
         package func increment() { meter.withLock { $0.increment() } }
         package func decrement() { meter.withLock { $0.decrement() } }
@@ -68,7 +68,15 @@ package final class MetricsBackend: Sendable {
     /// The backends in use. Each one retains its factory, so no other factory can have the same identity.
     private static let all = Locked<[Identity: Reference]>([:])
 
+    /// Keeps the latest backend alive between clients, so that its limit on series is not reset.
+    private static let latest = Locked<MetricsBackend?>(nil)
+
+    /// How often the gauges that depend on time, or that change too often to report each change, are updated.
+    package static let samplingInterval = Duration.seconds(1)
+
     package let factory: any MetricsFactory
+    /// The attachments must not retain the backend.
+    package let attachments = Attachments()
     private let gauges = Locked<[String: Gauge]>([:])
     private let flags = Locked<[String: [NodePath: Flag]]>([:])
 
@@ -84,6 +92,7 @@ package final class MetricsBackend: Sendable {
             let backend = MetricsBackend(factory)
             all = all.filter { $0.value.backend != nil }
             all[identity] = Reference(backend: backend)
+            latest.withLock { $0 = backend }
             return backend
         }
     }

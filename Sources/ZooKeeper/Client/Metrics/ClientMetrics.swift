@@ -25,6 +25,13 @@ struct ClientMetrics: Sendable {
     init?() { return nil }
     #endif
 
+    /// Reports the health of the client's sessions until the client is closed.
+    func startSampling(_ keeper: SessionKeeper) {
+        #if MetricsSupport
+        backend.attachments.value(of: SessionGauges.self) { SessionGauges(backend.factory) }.add(keeper)
+        #endif
+    }
+
     func recordStateChange(from last: SessionState, to next: SessionState) {
         #if MetricsSupport
         if next == .connected { connected.increment() }

@@ -1,0 +1,22 @@
+/// Combines the health of several sessions into one set of values. It is a pure value, with no clock or I/O.
+struct HealthWindow {
+    /// How many samples a short lease stays visible for. A lease recovers or ends within seconds, so a monitoring
+    /// system that reads only the current value would usually miss it.
+    static let length = 60
+
+    private var leases: [SessionHealth.LeaseMargin] = []
+
+    /// Adds one sample of every session, and returns the worst value of each kind, or `nil` if there is no session.
+    /// The queued calls are added up.
+    mutating func add(_ sessions: [SessionHealth]) -> SessionHealth? {
+        guard let shortest = sessions.map(\.lease).min(by: { $0.fraction < $1.fraction }) else { return nil }
+        leases = leases.suffix(Self.length - 1) + [shortest]
+        // Prefer the latest of equal samples, because the negotiated timeout may differ from the requested one.
+        let lease = leases.reversed().min { $0.fraction < $1.fraction } ?? shortest
+        return sessions.reduce(into: SessionHealth(lease: lease)) { total, session in
+            total.watchUsage = max(total.watchUsage, session.watchUsage)
+            total.ephemeralUsage = max(total.ephemeralUsage, session.ephemeralUsage)
+            total.queuedCalls += session.queuedCalls
+        }
+    }
+}

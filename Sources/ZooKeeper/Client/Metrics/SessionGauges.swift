@@ -1,0 +1,73 @@
+#if MetricsSupport
+internal import CoreMetrics
+import Locking
+
+/// Samples the sessions of all clients that share a metrics backend, for as long as one of those clients is open.
+///
+/// swift-metrics cannot ask for a value when it is scraped, and updating these gauges at every change would slow down
+/// each acquire.
+final class SessionGauges: Sendable {
+    private struct Client {
+        weak var keeper: SessionKeeper?
+    }
+
+    private struct State {
+        var clients: [Client] = []
+        var window = HealthWindow()
+        var isScheduled = false
+    }
+
+    private let state = Locked(State())
+    private let disconnected: Meter
+    private let leaseRemaining: Meter
+    private let timeout: Meter
+    private let watchUsage: Meter
+    private let ephemeralUsage: Meter
+    private let queuedCalls: Meter
+
+    init(_ factory: any MetricsFactory) {
+        disconnected = Meter(label: "zookeeper.clients.disconnected", factory: factory)
+        leaseRemaining = Meter(label: "zookeeper.session.lease_remaining", factory: factory)
+        timeout = Meter(label: "zookeeper.session.timeout", factory: factory)
+        watchUsage = Meter(label: "zookeeper.session.watch_usage", factory: factory)
+        ephemeralUsage = Meter(label: "zookeeper.session.ephemeral_usage", factory: factory)
+        queuedCalls = Meter(label: "zookeeper.session.queued_calls", factory: factory)
+    }
+
+    func add(_ keeper: SessionKeeper) {
+        let wasScheduled = state.withLock { state in
+            state.clients.append(Client(keeper: keeper))
+            defer { state.isScheduled = true }
+            return state.isScheduled
+        }
+        if !wasScheduled { TimerThread.shared.schedule(at: .now) { self.sample() } }
+    }
+
+    private func sample() {
+        let keepers = state.withLock { state in
+            let keepers = state.clients.compactMap(\.keeper).filter { $0.broadcast.state != .closed }
+            (state.clients, state.isScheduled) = (keepers.map { Client(keeper: $0) }, !keepers.isEmpty)
+            return keepers
+        }
+        let sessions = keepers.map(\.health)
+        let health = state.withLock { $0.window.add(sessions) }
+        disconnected.set(keepers.count { $0.broadcast.state != .connected })
+        watchUsage.set(health?.watchUsage ?? 0)
+        ephemeralUsage.set(health?.ephemeralUsage ?? 0)
+        queuedCalls.set(health?.queuedCalls ?? 0)
+        leaseRemaining.set((health?.lease.remaining ?? .zero) / .seconds(1))
+        timeout.set((health?.lease.timeout ?? .zero) / .seconds(1))
+        if !keepers.isEmpty {
+            TimerThread.shared.schedule(at: .now + MetricsBackend.samplingInterval) { self.sample() }
+        }
+    }
+}
+
+extension SessionKeeper {
+    fileprivate var health: SessionHealth {
+        currentSession?.health
+            ?? SessionHealth(
+                lease: .init(remaining: configuration.sessionTimeout, timeout: configuration.sessionTimeout))
+    }
+}
+#endif

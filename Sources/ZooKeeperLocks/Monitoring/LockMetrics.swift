@@ -1,0 +1,90 @@
+import Locking
+import Logging
+import ZooKeeper
+
+#if MetricsSupport
+internal import CoreMetrics
+#endif
+
+/// The instruments that one lock reports to. They exist only if the `MetricsSupport` trait is enabled and the
+/// application has a metrics backend.
+///
+/// A lock's path is deliberately not a dimension, because an application may have one path per customer.
+final class LockMetrics: Sendable {
+    #if MetricsSupport
+    let series: LockSeries
+    let totals: LockTotals
+    /// Whether the lock's waits and holds are part of `totals`. A standby's wait and a leader's term would distort them.
+    let isPartOfTotals: Bool
+
+    fileprivate init(_ recipe: RecipeKind, name: String, _ totals: LockTotals, factory: any MetricsFactory) {
+        series = LockSeries(recipe, name: name, factory: factory)
+        (self.totals, isPartOfTotals) = (totals, !recipe.isLongRunning)
+    }
+    #endif
+
+    /// Returns the metrics of the lock at `path`, creating them on first use. They are reported to the client's
+    /// backend, or to the current backend if the client was created without one.
+    static func of(_ recipe: RecipeKind, named name: String?, at path: NodePath, _ client: ZooKeeperClient)
+        -> LockMetrics?
+    {
+        #if MetricsSupport
+        guard let backend = client.metricsBackend ?? MetricsBackend.current else { return nil }
+        return backend.attachments.value(of: MetricsRegistry.self) { MetricsRegistry(backend) }
+            .metrics(
+                of: recipe, named: recipe.isLongRunning ? path.string : name ?? MetricsName.unnamed,
+                logger: client.configuration.logger)
+        #else
+        nil
+        #endif
+    }
+}
+
+#if MetricsSupport
+/// The metrics of all locks of one backend, with a limit on the number of series.
+final class MetricsRegistry: Sendable {
+    /// The limit on the combinations of a recipe and a name. It applies separately to the paths of elections and jobs.
+    static let maximumNames = 200
+    /// The name that all further locks share.
+    static let overflowName = "other"
+
+    private struct Key: Hashable {
+        var recipe: RecipeKind
+        var name: String
+    }
+
+    private struct State {
+        var metrics: [Key: LockMetrics] = [:]
+        /// How many names are in use, by ``RecipeKind/isLongRunning``.
+        var counts: [Bool: Int] = [:]
+    }
+
+    private let factory: any MetricsFactory
+    private let totals: LockTotals
+    private let state = Locked(State())
+
+    fileprivate init(_ backend: MetricsBackend) { (factory, totals) = (backend.factory, LockTotals(backend)) }
+
+    fileprivate func metrics(of recipe: RecipeKind, named name: String, logger: Logger) -> LockMetrics {
+        state.withLock { state in
+            var key = Key(recipe: recipe, name: name)
+            if let metrics = state.metrics[key] { return metrics }
+            if state.counts[recipe.isLongRunning, default: 0] < Self.maximumNames {
+                state.counts[recipe.isLongRunning, default: 0] += 1
+            } else {
+                key.name = Self.overflowName
+                if let metrics = state.metrics[key] { return metrics }
+                logger.report(
+                    .warning,
+                    "the limit of \(Self.maximumNames) names in metrics is reached; further ones are reported as '\(key.name)'",
+                    metadata: [
+                        "zookeeper.lock.recipe": "\(recipe.rawValue)", "zookeeper.lock.name": "\(name.sanitized)",
+                    ])
+            }
+            let metrics = LockMetrics(recipe, name: key.name, totals, factory: factory)
+            state.metrics[key] = metrics
+            return metrics
+        }
+    }
+}
+#endif

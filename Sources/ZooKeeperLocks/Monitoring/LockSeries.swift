@@ -1,0 +1,122 @@
+#if MetricsSupport
+import Locking
+import ZooKeeper
+
+internal import CoreMetrics
+
+/// The instruments of one lock name, election or job, shared by all clients of a backend.
+///
+/// Elections and jobs have only the instruments that are meaningful for them, and their own metric names.
+final class LockSeries: Sendable {
+    let waiting: MetricsBackend.Gauge
+    let held: MetricsBackend.Gauge?
+    let calls: [ObservedWait.Outcome: Counter]
+    let contended: Counter?
+    let waits: Timer?
+    let holds: Timer?
+    let longestHold: LongestHold?
+    let lost: [LossCause: Counter]
+
+    /// Every counter is created now, because a monitoring system cannot see an increase in a series that is new.
+    ///
+    /// - Parameter name: The lock's name, or the path of an election or a job.
+    init(_ recipe: RecipeKind, name: String, factory: any MetricsFactory) {
+        let prefix = recipe.isLongRunning ? "zookeeper.\(recipe.rawValue)" : "zookeeper.recipe"
+        let dimensions = recipe.isLongRunning ? [("path", name)] : [("recipe", recipe.rawValue), ("name", name)]
+        func counter(_ label: String, _ others: (String, String)...) -> Counter {
+            Counter(label: "\(prefix).\(label)", dimensions: dimensions + others, factory: factory)
+        }
+        func timer(_ label: String) -> Timer {
+            Timer(label: "\(prefix).\(label)", dimensions: dimensions, factory: factory)
+        }
+        func meter(_ label: String) -> Meter {
+            let meter = Meter(label: "\(prefix).\(label)", dimensions: dimensions, factory: factory)
+            meter.set(0)
+            return meter
+        }
+        waiting = MetricsBackend.Gauge(meter("waiting"))
+        lost = LossCause.allCases.reduce(into: [:]) { $0[$1] = counter("lost", ("reason", $1.rawValue)) }
+        switch recipe {
+        case .election:
+            calls = [.acquired: counter("terms")]
+            (held, contended, waits, holds, longestHold) = (nil, nil, nil, nil, nil)
+        case .job:
+            longestHold = LongestHold(meter("running_for"))
+            (held, calls, contended, waits, holds) = (nil, [:], nil, nil, nil)
+        default:
+            calls = ObservedWait.Outcome.allCases.reduce(into: [:]) {
+                $0[$1] = counter("calls", ("outcome", $1.rawValue))
+            }
+            (held, contended) = (MetricsBackend.Gauge(meter("held")), counter("contended"))
+            (waits, holds, longestHold) = (timer("wait"), timer("hold"), LongestHold(meter("longest_hold")))
+        }
+    }
+}
+
+/// The instruments that add up all locks of a backend.
+struct LockTotals: Sendable {
+    let waiting: MetricsBackend.Gauge
+    let held: MetricsBackend.Gauge
+    let handovers: Counter
+    let lost: Counter
+    let holds: Timer
+    let waits: [ObservedWait.Outcome: Timer]
+
+    init(_ backend: MetricsBackend) {
+        let factory = backend.factory
+        waiting = backend.gauge("zookeeper.lock.waiting")
+        held = backend.gauge("zookeeper.lock.held")
+        handovers = Counter(label: "zookeeper.lock.handovers", factory: factory)
+        lost = Counter(label: "zookeeper.lock.lost", factory: factory)
+        holds = Timer(label: "zookeeper.lock.hold", factory: factory)
+        var waits: [ObservedWait.Outcome: Timer] = [:]
+        for outcome in ObservedWait.Outcome.allCases where outcome != .unavailable {
+            waits[outcome] = Timer(
+                label: "zookeeper.lock.wait", dimensions: [("outcome", outcome.rawValue)], factory: factory)
+        }
+        waits[.unavailable] = waits[.timedOut]
+        self.waits = waits
+    }
+}
+
+/// Keeps a meter at the age of the oldest current hold, in seconds. A timer records a hold only when it ends, and so
+/// never shows a holder that hangs.
+final class LongestHold: Sendable {
+    private struct State {
+        var starts = SlotArray<Uptime>()
+        var isScheduled = false
+    }
+
+    private let meter: Meter
+    private let state = Locked(State())
+
+    init(_ meter: Meter) { self.meter = meter }
+
+    /// Returns the key to pass to ``remove(_:)``.
+    func add(_ start: Uptime) -> UInt64 {
+        let (key, wasScheduled) = state.withLock { state in
+            defer { state.isScheduled = true }
+            return (state.starts.insert(start), state.isScheduled)
+        }
+        if !wasScheduled { scheduleSample() }
+        return key
+    }
+
+    func remove(_ key: UInt64) { _ = state.withLock { $0.starts.remove(key) } }
+
+    private func scheduleSample() {
+        TimerThread.shared.schedule(at: .now + MetricsBackend.samplingInterval) { self.sample() }
+    }
+
+    private func sample() {
+        let oldest = state.withLock { state in
+            var oldest: Uptime?
+            state.starts.forEach { oldest = min(oldest ?? $1, $1) }
+            state.isScheduled = oldest != nil
+            return oldest
+        }
+        meter.set(oldest.map { (Uptime.now - $0) / .seconds(1) } ?? 0)
+        if oldest != nil { scheduleSample() }
+    }
+}
+#endif

@@ -1,0 +1,80 @@
+import Locking
+import Logging
+import ZooKeeper
+
+/// A lock, a leadership, a batch or one item of a batch that was lost before it was released.
+struct LostHold: Sendable {
+    var path: NodePath
+    var reason: LossReason
+    var token: FencingToken
+    var grantTime: Uptime
+    var recipe: RecipeKind
+    var name: String?
+    var label: String?
+    /// The first of the lost items of a batch.
+    var item: String?
+    /// The number of locks or items that were lost together.
+    var count = 1
+}
+
+/// Logs the losses of one client at a limited rate, because one expired session can lose thousands of locks.
+final class LossLog: Sendable {
+    /// How long losses are counted before a summary is logged.
+    private static let summaryDelay = Duration.seconds(1)
+
+    private let logger: Logger
+    private let limiter = Locked(LossLogLimiter())
+
+    private init(_ logger: Logger) { self.logger = logger }
+
+    static func of(_ client: ZooKeeperClient) -> LossLog {
+        client.attachments.value(of: LossLog.self) { LossLog(client.configuration.logger) }
+    }
+
+    func report(_ loss: LostHold) {
+        guard logger.logLevel <= .warning else { return }
+        let (group, now) = (LossLogLimiter.Group(recipe: loss.recipe, name: loss.name), Uptime.now)
+        let verdict = limiter.withLock { $0.record(LossCause(loss.reason), in: group, at: now) }
+        if verdict == .count(isFirst: true) {
+            TimerThread.shared.schedule(at: .now + Self.summaryDelay) { self.logSummary() }
+        }
+        let level: Logger.Level = verdict == .log ? .warning : .debug
+        guard logger.logLevel <= level else { return }
+        logger.report(level, "\(loss.subject), because \(loss.reason.explanation)", metadata: loss.metadata(at: now))
+    }
+
+    private func logSummary() {
+        let counts = limiter.withLock { $0.takeSummary() }
+        for cause in LossCause.allCases {
+            guard let count = counts[cause] else { continue }
+            logger.report(
+                .warning, "lost further locks, which are logged individually only at the debug level",
+                metadata: ["zookeeper.lock.count": "\(count)", "zookeeper.lock.reason": "\(cause.rawValue)"])
+        }
+    }
+}
+
+extension LostHold {
+    fileprivate var subject: String {
+        switch recipe {
+        case .election: "lost the leadership"
+        case .job: "a scheduled job lost its lock"
+        case .batchClaim: "lost claimed items"
+        default: "lost a lock"
+        }
+    }
+
+    fileprivate func metadata(at now: Uptime) -> Logger.Metadata {
+        let seconds = ((now - grantTime) / .milliseconds(1)).rounded() / 1000
+        var metadata: Logger.Metadata = [
+            "zookeeper.lock.path": "\(path.string.sanitized)", "zookeeper.lock.reason": "\(LossCause(reason).rawValue)",
+            "zookeeper.lock.token": "\(token)", "zookeeper.lock.held-for": "\(seconds) s",
+            "zookeeper.lock.recipe": "\(recipe.rawValue)",
+        ]
+        metadata["zookeeper.lock.name"] = name.map { "\($0)" }
+        metadata["zookeeper.lock.label"] = label.map { "\($0.sanitized)" }
+        metadata["zookeeper.lock.item"] = item.map { "\($0.sanitized)" }
+        if count > 1 { metadata["zookeeper.lock.count"] = "\(count)" }
+        return metadata
+    }
+}

@@ -1,0 +1,43 @@
+import ZooKeeper
+
+/// Decides which lost locks get a warning of their own. It is a pure value, with no clock or I/O.
+///
+/// Each group has its own allowance, so that the thousands of keys of one keyed lock cannot hide another lock's loss.
+struct LossLogLimiter {
+    struct Group: Hashable, Sendable {
+        var recipe: RecipeKind
+        var name: String?
+    }
+
+    enum Verdict: Hashable, Sendable {
+        case log
+        /// The loss is only counted. The caller must take a summary later if it is the first since the last summary.
+        case count(isFirst: Bool)
+    }
+
+    static let window = Duration.seconds(10)
+    static let limitPerGroup = 10
+    static let limit = 100
+
+    private var windowEnd: Uptime?
+    private var logged: [Group: Int] = [:]
+    private var loggedTotal = 0
+    private var counted: [LossCause: Int] = [:]
+
+    mutating func record(_ cause: LossCause, in group: Group, at now: Uptime) -> Verdict {
+        if windowEnd.map({ $0 <= now }) ?? true { (windowEnd, logged, loggedTotal) = (now + Self.window, [:], 0) }
+        guard loggedTotal < Self.limit, logged[group, default: 0] < Self.limitPerGroup else {
+            defer { counted[cause, default: 0] += 1 }
+            return .count(isFirst: counted.isEmpty)
+        }
+        logged[group, default: 0] += 1
+        loggedTotal += 1
+        return .log
+    }
+
+    /// Returns how many losses had no warning since the last call, by cause.
+    mutating func takeSummary() -> [LossCause: Int] {
+        defer { counted = [:] }
+        return counted
+    }
+}

@@ -1,0 +1,102 @@
+import TestSupport
+import Testing
+import ZooKeeper
+import ZooKeeperTestKit
+
+@testable import ZooKeeperLocks
+
+@Suite(.lightweight) struct LossLogTests {
+    private let ensemble = MemoryEnsemble()
+    private let lines = Recorder<String>()
+
+    private func withClient(_ body: (ZooKeeperClient) async throws -> Void) async throws {
+        let client = try await ensemble.connect(MemoryEnsemble.configuration.logging(to: lines))
+        try await body(client)
+        await client.close()
+    }
+
+    private func losses() async -> [String] {
+        await flushLog()
+        return lines.all.filter { $0.contains("zookeeper.lock.held-for") }
+    }
+
+    @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 4)])
+    func brokenLockIsLoggedOnceWithItsPathReasonTokenAndName(fairness: DistributedLock.Fairness) async throws {
+        try await withClient { client in
+            var options = KeyedLock.Options(label: "shop\u{1B}", fairness: fairness)
+            options.metricsName = "orders"
+            let orders = try client.keyedLock("/orders", options: options)
+            try await orders.withLock("1") { _ in }
+            let lease = try await orders.acquire("4711")
+            try await orders.lock(for: "4711").break(token: lease.fencingToken)
+            for await _ in lease.events {}
+            await lease.release()
+            let logged = await losses()
+            try #require(logged.count == 1)
+            #expect(logged[0].hasPrefix("warning lost a lock, because another client broke the lock"))
+            for field in [
+                #"path": /orders/4711"#, #"reason": node_deleted"#, #"token": \#(lease.fencingToken)"#,
+                #"name": orders"#, #"recipe": keyed_lock"#, #"label": shop?"#,
+            ] {
+                #expect(logged[0].contains(field), "\(logged[0])")
+            }
+        }
+    }
+
+    @Test func loggedHoldTimeIsMeasuredFromTheGrant() async throws {
+        try await withClient { client in
+            let start = ContinuousClock.now
+            let lease = try await client.lock("/lock", options: .init(maximumHold: .seconds(1))).acquire()
+            let line = try await lines.line(containing: "held_too_long")
+            let seconds = try #require(Double(line.split(separator: #"held-for": "#)[1].prefix { $0 != " " }))
+            #expect(seconds >= 0.999 && .seconds(seconds) <= .now - start + .milliseconds(1))
+            await lease.release()
+        }
+    }
+
+    @Test func expiryOfManyLocksIsSummarizedWithoutHidingOtherLocks() async throws {
+        try await withClient { client in
+            let orders = try client.keyedLock("/orders")
+            var leases: [Lease] = []
+            for key in 0..<200 { leases.append(try await orders.acquire("\(key)")) }
+            leases.append(try await client.multiLock(["/a", "/b"]).acquire())
+            try await ensemble.expireSession(of: client)
+            try await waitUntil {
+                let counts = lines.all.filter { $0.contains("lost further locks") }.compactMap {
+                    Int($0.split(separator: #"count": "#)[1].prefix(while: \.isNumber))
+                }
+                return await counts.reduce(0, +) + losses().count == 201
+            }
+            let logged = await losses()
+            #expect(logged.count < 100)
+            #expect(logged.count { $0.contains("multi_lock") && $0.contains(#"count": 2"#) } == 1)
+            for lease in leases { await lease.release() }
+        }
+    }
+
+    @Test func lostItemAndLostBatchAreLogged() async throws {
+        try await withClient { client in
+            let batch = try await client.batchClaim("/rows").claim(["a", "b", "c"], upTo: 3)
+            try await client.delete(batch.claimed[0].paths.marker)
+            #expect(try await lines.line(containing: "node_deleted").contains(#"item": a"#))
+            try await ensemble.expireSession(of: client)
+            let line = try await lines.line(containing: "session_expired")
+            #expect(line.contains(#"item": b"#) && line.contains(#"count": 2"#), "\(line)")
+        }
+    }
+
+    @Test func limiterGivesEachGroupItsOwnAllowanceUpToATotal() {
+        var limiter = LossLogLimiter()
+        let start = Uptime.now
+        func record(_ name: Int, after seconds: Int = 0) -> LossLogLimiter.Verdict {
+            limiter.record(.leaseExpired, in: .init(recipe: .lock, name: "\(name)"), at: start + .seconds(seconds))
+        }
+        #expect(
+            (0..<12).map { _ in record(0) }
+                == Array(repeating: .log, count: 10) + [.count(isFirst: true), .count(isFirst: false)])
+        #expect((1...200).count { record($0, after: 9) == .log } == 90)
+        #expect(limiter.takeSummary() == [.leaseExpired: 112])
+        #expect(record(0, after: 9) == .count(isFirst: true))
+        #expect(record(0, after: 10) == .log)
+    }
+}
