@@ -184,7 +184,8 @@ if !isPortable {
         .executableTarget(
             name: "zklock",
             dependencies: [
-                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser, .logging,
+                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", .argumentParser,
+                .configuration, .logging,
             ],
             swiftSettings: settings
         ),

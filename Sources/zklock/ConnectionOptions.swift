@@ -8,7 +8,8 @@ import ZooKeeper
 struct ConnectionOptions: ParsableArguments {
     @Option(
         help: .init(
-            "The ZooKeeper servers (default: $ZKLOCK_SERVERS, or localhost:2181 if that is not set).",
+            "The ZooKeeper servers (default: $ZKLOCK_SERVERS, then $ZOOKEEPER_SERVERS together with a service's other "
+                + "ZOOKEEPER_ variables, then localhost:2181).",
             valueName: "host:port,...[/chroot]"))
     var servers: String?
 
@@ -40,29 +41,41 @@ struct ConnectionOptions: ParsableArguments {
             throw ValidationError(
                 "--session-timeout must be between 1 second and 10 minutes, but is \(sessionTimeout.brief)")
         }
-        servers = try chosenServers()
+        _ = try chosenServers()
     }
 
     /// The servers as a ZooKeeper connect string. Only valid after `validate()` has run.
-    var connectString: String { servers ?? Self.defaultServers }
+    var connectString: String { (try? chosenServers()) ?? Self.defaultServers }
 
     private static let defaultServers = "localhost:2181"
 
-    private func chosenServers() throws -> String {
-        if let servers { return try ServerList(servers, in: "--servers").text }
-        return try Environment["ZKLOCK_SERVERS"].map { try ServerList($0, in: "ZKLOCK_SERVERS").text }
-            ?? Self.defaultServers
+    private var serversSetting: Setting? {
+        Setting("--servers", servers, or: "ZKLOCK_SERVERS", in: Environment.bytes)
+            ?? Setting(ServiceSettings.serversVariable, in: Environment.bytes)
     }
 
+    private func chosenServers() throws -> String? {
+        try serversSetting.map { try ServerList($0.text, in: $0.source).text }
+    }
+
+    private func serviceSettings() throws -> ServiceSettings {
+        serversSetting?.source == ServiceSettings.serversVariable ? try .fromEnvironment() : ServiceSettings()
+    }
+
+    /// - Parameter sessionTimeout: The shortest session timeout to use unless `--session-timeout` is given.
     /// - Throws: `ValidationError` if the security settings conflict, or one of their files cannot be used.
     func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false) throws -> ZooKeeperClient.Configuration
     {
         var configuration = ZooKeeperClient.Configuration(servers: connectString)
-        configuration.sessionTimeout = self.sessionTimeout ?? sessionTimeout ?? Self.defaultSessionTimeout
+        let service = try serviceSettings()
+        configuration.sessionTimeout =
+            self.sessionTimeout ?? [sessionTimeout, service.sessionTimeout].compactMap { $0 }.max()
+            ?? Self.defaultSessionTimeout
         configuration.connectTimeout = .seconds(10)
-        configuration.credentials = try credential().map { [$0] } ?? []
-        configuration.tls = try tls.settings()
-        configuration.sasl = try sasl.settings()
+        configuration.credentials = try credential().map { [$0] } ?? service.credentials
+        // If ZKLOCK_TLS is set and there are no settings, it has turned TLS off.
+        configuration.tls = try tls.settings() ?? (Environment["ZKLOCK_TLS"] == nil ? service.tls : nil)
+        configuration.sasl = try sasl.settings() ?? service.sasl
         if configuration.tls == nil { try Environment.rejectEmpty("ZKLOCK_TLS", "ZKLOCK_TLS_CA", "ZKLOCK_TLS_CERT") }
         if configuration.sasl == nil {
             try Environment.rejectEmpty("ZKLOCK_SASL", "ZKLOCK_SASL_FILE", "ZKLOCK_KERBEROS")
@@ -84,6 +97,8 @@ struct ConnectionOptions: ParsableArguments {
     var hasCredentialSource: Bool {
         authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
             || sasl.isSpecified || tls.hasCertificate
+            // An invalid variable counts too, so that `configuration` gets to report it.
+            || (try? serviceSettings())?.hasIdentity ?? true
     }
 
     /// Reads the credential from a file or the environment. It is never passed as an argument, because every user on

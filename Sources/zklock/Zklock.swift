@@ -22,7 +22,8 @@ struct Zklock: ParsableCommand {
               zklock revoke /locks/deploy --reason "hotfix" --wait 30s
               zklock break /locks/deploy --token 4294967312
 
-            Specify the servers with --servers or ZKLOCK_SERVERS. The default is localhost:2181. For servers that \
+            Specify the servers with --servers or ZKLOCK_SERVERS. Without them, zklock uses a service's \
+            ZOOKEEPER_SERVERS and its other ZOOKEEPER_ variables, or else localhost:2181. For servers that \
             require TLS or SASL, see the options of any subcommand: zklock help run.
             """,
         version: "zklock 0.4.0-dev",

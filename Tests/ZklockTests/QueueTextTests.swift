@@ -22,9 +22,9 @@ import ZooKeeper
             ], others: ["config"])
         let lines = QueueText.table(queue, now: 61_000).split(separator: "\n").map(String.init)
         #expect(lines.count == 4)
-        #expect(lines[0].split(separator: " ") == ["TOKEN", "SINCE", "WHO", "NODE"])
-        #expect(lines[1].hasPrefix("holds  9      1 min  web1:12 (deploy) "))
-        #expect(lines[2].hasPrefix("1      10     1 min  kazoo's (persistent until deleted manually) "))
+        #expect(lines[0].split(separator: " ") == ["TOKEN", "IN", "QUEUE", "WHO", "NODE"])
+        #expect(lines[1].hasPrefix("holds  9      1 min     web1:12 (deploy) "))
+        #expect(lines[2].hasPrefix("1      10     1 min     kazoo's (persistent until deleted manually) "))
         #expect(lines[1].hasSuffix(" _c_7f3c0a52-1111-2222-3333-444455556666-lock-0000000001"))
         // The columns are aligned.
         let widths: [Int] = lines[..<3].map { line in
@@ -66,6 +66,15 @@ import ZooKeeper
         var view = WatchView(path: queue.path, format: format)
         _ = view.update(queue)
         return try #require(view.text(now: 0, size: Terminal.Size(columns: 200, rows: 24)))
+    }
+
+    @Test func timeInTheQueueIsNotShownAsTheHoldTime() throws {
+        let locks = [try summary("/l/a"), try summary("/l/b")]
+        let rows = QueueText.table(locks, holdingSince: [locks[0].path: 12_000], now: 13_000).split(separator: "\n")
+        try #require(rows.count == 3)
+        #expect(rows[0].hasSuffix("TOKEN  IN QUEUE  HELD FOR  HELD BY"))
+        #expect(rows[1].contains("9      12.0 s    1.0 s     _c_"), "\(rows[1])")
+        #expect(rows[2].contains("9      12.0 s    unknown   _c_"))
     }
 
     @Test func escapedKeyIsShownInText() throws {

@@ -8,9 +8,7 @@ struct DeadlockText {
     private let servers: String?
 
     init(_ connection: ConnectionOptions) {
-        // Validation fills in `connection.servers` from the environment, so only the arguments show its source.
-        let isGiven = CommandLine.arguments.contains { $0 == "--servers" || $0.hasPrefix("--servers=") }
-        servers = isGiven ? connection.connectString : nil
+        servers = connection.servers.map { _ in connection.connectString }
     }
 
     func paragraph(_ deadlock: Deadlock) -> String {

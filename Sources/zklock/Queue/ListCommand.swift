@@ -12,6 +12,9 @@ struct ListCommand: AsyncParsableCommand {
             If the path itself has contenders, shows its queue in order. Otherwise, lists all held locks under the \
             path. This reads every znode in the subtree, so pass the closest common parent of your locks.
 
+            IN QUEUE is the time since a contender joined the queue, including its wait. HELD FOR is the time since \
+            the holder acquired the lock. ZooKeeper does not record that, so it is unknown for some holders.
+
             After the locks, shows the last run of each scheduled job (`zklock run --once-per`), even if its lock is \
             free. With --json, jobs are listed only if you pass --jobs.
 
@@ -46,7 +49,7 @@ struct ListCommand: AsyncParsableCommand {
             queue.others.removeAll(where: QueueSnapshot.jobNodeNames.contains)
         }
         let isUndetermined = (onlyJobs ? jobs.isEmpty : search.locks.isEmpty) && !search.denied.isEmpty
-        if !onlyJobs, !isUndetermined { show(queue, search.locks) }
+        if !onlyJobs, !isUndetermined { show(queue, search) }
         if !jobs.isEmpty {
             let followsTable = !onlyJobs && !(queue.entries.isEmpty && search.locks.isEmpty)
             Zklock.writeOutput(
@@ -87,14 +90,17 @@ struct ListCommand: AsyncParsableCommand {
         return (queue, search, jobs)
     }
 
-    private func show(_ queue: QueueSnapshot, _ locks: [LockSummary]) {
+    private func show(_ queue: QueueSnapshot, _ search: LockSearchResult) {
+        let (locks, since) = (search.locks, search.holdingSince)
         let now = Int64(time(nil)) * 1000
         if json {
-            let lines = queue.entries.isEmpty ? locks.map(QueueText.line) : QueueText.lines(queue)
+            let lines =
+                queue.entries.isEmpty
+                ? locks.map { QueueText.line($0, holdingSince: since[$0.path]) } : QueueText.lines(queue)
             for line in lines { guard Zklock.writeOutput(line.text + "\n") else { return } }
         } else if queue.entries.isEmpty {
             if locks.isEmpty { return Zklock.printMessage("no locks are held at or under \(path)") }
-            Zklock.writeOutput(QueueText.table(locks, now: now))
+            Zklock.writeOutput(QueueText.table(locks, holdingSince: since, now: now))
         } else {
             Zklock.writeOutput(QueueText.table(queue, now: now))
         }

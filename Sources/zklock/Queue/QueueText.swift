@@ -6,10 +6,11 @@ import ZooKeeperLocks
 enum QueueText {
     static func table(_ queue: QueueSnapshot, now: Int64) -> String {
         guard !queue.entries.isEmpty else { return "\(title(queue.path)): free".sanitized + "\n" + others(queue) }
-        var rows = [["", "TOKEN", "SINCE", "WHO", "NODE"]]
+        var rows = [["", "TOKEN", "IN QUEUE", "WHO", "NODE"]]
+        let holderCount = queue.holders.count
         for (index, entry) in queue.entries.enumerated() {
             rows.append([
-                index == 0 ? holds(queue, now) : index < queue.holders.count ? "holds" : "\(index)",
+                index == 0 ? holds(queue, now) : index < holderCount ? "holds" : "\(index)",
                 "\(entry.fencingToken)", age(entry, now), describe(entry),
                 String(entry.node.name),
             ])
@@ -18,12 +19,13 @@ enum QueueText {
         return heading + aligned(rows) + others(queue)
     }
 
-    static func table(_ locks: [LockSummary], now: Int64) -> String {
-        var rows = [["LOCK", "WAITING", "TOKEN", "SINCE", "HELD BY"]]
+    /// - Parameter holdingSince: When the holders acquired their locks, where that is known.
+    static func table(_ locks: [LockSummary], holdingSince: [NodePath: Int64] = [:], now: Int64) -> String {
+        var rows = [["LOCK", "WAITING", "TOKEN", "IN QUEUE", "HELD FOR", "HELD BY"]]
         for lock in locks {
             rows.append([
                 lock.path.string, "\(lock.waiting)", "\(lock.holder.fencingToken)", age(lock.holder, now),
-                describe(lock.holder),
+                holdingSince[lock.path].map { time(since: $0, now) } ?? "unknown", describe(lock.holder),
             ])
         }
         let keys = locks.map { key(of: $0.path) }
@@ -44,32 +46,35 @@ enum QueueText {
     }
 
     static func lines(_ queue: QueueSnapshot) -> [JSONLine] {
-        queue.entries.enumerated().map { index, entry in
+        let holderCount = queue.holders.count
+        return queue.entries.enumerated().map { index, entry in
             var line = JSONLine()
             add(queue.path, to: &line)
-            add(entry, ahead: index, holds: index < queue.holders.count, to: &line)
+            add(entry, ahead: index, holds: index < holderCount, to: &line)
             if index == 0, let since = queue.holdingSince { line.add("holdingSinceMs", since) }
             return line
         }
     }
 
-    static func line(_ lock: LockSummary) -> JSONLine {
+    static func line(_ lock: LockSummary, holdingSince: Int64? = nil) -> JSONLine {
         var line = JSONLine()
         add(lock.path, to: &line)
         line.add("waiting", lock.waiting)
         add(lock.holder, ahead: 0, holds: true, to: &line)
+        if let holdingSince { line.add("holdingSinceMs", holdingSince) }
         return line
     }
 
     /// Returns the whole queue as one object.
     static func line(watching queue: QueueSnapshot) -> JSONLine {
+        let holderCount = queue.holders.count
         var line = JSONLine(event: "queue")
         add(queue.path, to: &line)
         line.add(
             "contenders",
             queue.entries.enumerated().map { index, entry in
                 var line = JSONLine()
-                add(entry, ahead: index, holds: index < queue.holders.count, to: &line)
+                add(entry, ahead: index, holds: index < holderCount, to: &line)
                 return line
             })
         line.add("others", queue.others)
@@ -104,13 +109,17 @@ enum QueueText {
 
     /// Returns the holder's state cell, including how long it has held the lock if that is known.
     private static func holds(_ queue: QueueSnapshot, _ now: Int64) -> String {
-        queue.holdingSince.map { "holds for \(Duration.seconds(max(0, (now - $0) / 1000)).brief)" } ?? "holds"
+        queue.holdingSince.map { "holds for \(time(since: $0, now))" } ?? "holds"
     }
 
-    /// Returns how long ago a contender joined the queue. The result is clamped to zero, because the server's clock and
-    /// the local clock may differ slightly.
+    /// Returns how long ago a contender joined the queue. For a holder, that includes its wait.
     private static func age(_ entry: QueueEntry, _ now: Int64) -> String {
-        entry.isHidden ? "?" : Duration.seconds(max(0, (now - entry.entered) / 1000)).brief
+        entry.isHidden ? "?" : time(since: entry.entered, now)
+    }
+
+    /// The result is clamped to zero, because the server's clock and the local clock may differ slightly.
+    private static func time(since start: Int64, _ now: Int64) -> String {
+        Duration.seconds(max(0, (now - start) / 1000)).brief
     }
 
     /// Describes the holder of a lock, for a message.

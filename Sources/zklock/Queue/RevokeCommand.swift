@@ -10,7 +10,8 @@ struct RevokeCommand: AsyncParsableCommand {
         discussion: """
             The request is written to the holder's znode, and the holder decides how to respond. A `zklock run` sends \
             SIGTERM to its command and holds the lock until the command exits. An application that uses this library \
-            receives an event. Locks held through other libraries cannot be revoked, except for Curator locks that \
+            receives an event. The leader of an election resigns if it runs in `election.service` without a lease, or \
+            has a revocationGracePeriod. Locks held through other libraries cannot be revoked, except for Curator locks that \
             were made revocable.
 
             Exit status: 0 if the lock is free, or if the request was sent (and, with --wait, the holder released the \

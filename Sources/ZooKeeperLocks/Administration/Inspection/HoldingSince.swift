@@ -27,10 +27,10 @@ enum HoldingSince {
 }
 
 extension QueueReader {
-    /// Infers when the holder in `snapshot` acquired the lock. Returns `nil` if that is not possible, including when
+    /// Infers when `holder` acquired the lock. Returns `nil` if that is not possible, including when
     /// the path's data is unreadable or has changed since the listing.
-    func holdingSince(_ snapshot: QueueSnapshot, _ parent: Stat) async -> Int64? {
-        guard let holder = snapshot.holder, let name = ContenderName(String(holder.node.name)) else { return nil }
+    func holdingSince(_ holder: QueueEntry?, _ parent: Stat) async -> Int64? {
+        guard let holder, let name = ContenderName(String(holder.node.name)) else { return nil }
         if let time = HoldingSince.grantTime(name, holder, parent: parent, record: nil) { return time }
         guard parent.dataLength > 0, let (data, stat) = try? await client.get(path), stat.mzxid == parent.mzxid else {
             return nil

@@ -31,6 +31,8 @@ extension ZooKeeperClient {
 /// The outcome of a search for locks.
 package struct LockSearchResult: Sendable {
     package var locks: [LockSummary] = []
+    /// When the holders acquired their locks, where that is known; see ``QueueSnapshot/holdingSince``.
+    package var holdingSince: [NodePath: Int64] = [:]
     /// The znodes whose children the client has no permission to list. Locks may be held at or beneath them.
     package var denied: [NodePath] = []
     /// The znodes that have a child with the name of one of a job's znodes.
@@ -45,6 +47,7 @@ private enum LockSearch {
 
     struct Finding: Sendable {
         var lock: LockSummary?
+        var holdingSince: Int64?
         /// The children that are not contenders, and may therefore contain more locks.
         var beneath: [NodePath]
     }
@@ -75,6 +78,7 @@ private enum LockSearch {
             switch visit.finding {
             case .success(let finding):
                 if let lock = finding.lock { found.locks.append(lock) }
+                found.holdingSince[visit.path] = finding.holdingSince
                 if finding.beneath.contains(where: { JobStore.nodeNames.contains(String($0.name)) }) {
                     found.possibleJobs.append(visit.path)
                 }
@@ -100,7 +104,8 @@ private enum LockSearch {
     }
 
     private static func finding(at path: NodePath, _ client: ZooKeeperClient) async throws(ZooKeeperError) -> Finding {
-        let names = QueueNames(try await client.children(path))
+        let (children, parent) = try await client.childrenAndStat(path)
+        let names = QueueNames(children)
         let beneath = names.others
             // Skip ZooKeeper's own system znodes.
             .filter { path != .root || $0 != "zookeeper" }
@@ -111,7 +116,9 @@ private enum LockSearch {
             let permits = claims.count > 1 ? try await QueueReader(client, path).permits(names.contenders) : nil
             let waiting = claims.count - QueueSnapshot.holderCount(of: claims, permits: permits)
             let lock = LockSummary(path: path, holder: holder, waiting: waiting)
-            return Finding(lock: lock, beneath: beneath)
+            // If the first contender has left since the listing, `parent` does not describe the new holder's grant.
+            let since = index == 0 ? await QueueReader(client, path).holdingSince(holder, parent) : nil
+            return Finding(lock: lock, holdingSince: since, beneath: beneath)
         }
         return Finding(lock: nil, beneath: beneath)
     }

@@ -84,7 +84,7 @@ extension ZooKeeperClient {
         do throws(ZooKeeperError) {
             let (names, parent) = try await childrenAndStat(path)
             var snapshot = try await reader.read(names)
-            snapshot.holdingSince = await reader.holdingSince(snapshot, parent)
+            snapshot.holdingSince = await reader.holdingSince(snapshot.holder, parent)
             return snapshot
         } catch {
             guard error.code == .noNode else { throw error }

@@ -1,0 +1,46 @@
+import Testing
+import ZooKeeper
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+/// zklock in the container of a service, which has `ZOOKEEPER_` variables instead of `ZKLOCK_` ones.
+@Suite(.startsServers) struct ZklockServiceSettingsTests {
+    private static let service = """
+        export ZOOKEEPER_SERVERS="$ZKLOCK_SERVERS" ZOOKEEPER_USER=shop ZOOKEEPER_PASSWORD=' secret'; unset ZKLOCK_SERVERS
+        """
+
+    @Test func serviceCredentialIsUsedOnlyWithTheServiceServers() async throws {
+        try await SharedServer.withRoot { configuration in
+            let zklock = try Zklock(configuration)
+            var own = configuration
+            own.credentials = [.digest(user: "shop", password: " secret")]
+            try await ZooKeeperClient.with(own) { client in
+                let lease = try await client.lock("/x", options: .init(label: "shop-1", acl: [.creator])).acquire()
+                func run(_ command: String) async throws -> Zklock.RunResult {
+                    try await Shell.run("sh", "\(Self.service); \(command)", zklock)
+                }
+                let listed = try await run(#""$ZKLOCK" ls --json /"#)
+                #expect(listed.output.contains("shop-1") && listed.output.contains("holdingSinceMs"), "\(listed)")
+                #expect(try await run(#""$ZKLOCK" run --private /y -- true"#).status == 0)
+                for command in [
+                    #""$ZKLOCK" ls --servers "$ZOOKEEPER_SERVERS" /x"#, #"ZKLOCK_AUTH=other:x "$ZKLOCK" ls /x"#,
+                    #"ZKLOCK_SERVERS="$ZOOKEEPER_SERVERS" ZOOKEEPER_SERVERS=: "$ZKLOCK" ls /x"#,
+                ] {
+                    let denied = try await run(command)
+                    #expect(denied.status == 125 && !denied.output.contains("shop-1"), "\(command): \(denied)")
+                }
+                await lease.release()
+            }
+        }
+    }
+
+    @Test(arguments: [
+        ("ZOOKEEPER_TLS_ENABLED=maybe", "tls.enabled is not a Boolean"),
+        ("ZOOKEEPER_SERVERS=user@host", "ZOOKEEPER_SERVERS: "),
+    ])
+    func invalidVariableIsAUsageError(variable: String, message: String) async throws {
+        let zklock = try Zklock(.init(servers: "127.0.0.1:1"))
+        let result = try await Shell.run("sh", #"\#(Self.service); \#(variable) "$ZKLOCK" ls"#, zklock)
+        #expect(result.status == 64 && result.error.contains(message) && !result.error.contains("secret"), "\(result)")
+    }
+}
