@@ -20,6 +20,7 @@ extension Target.Dependency {
     static let sqlite = product(name: "GRDB", package: "GRDB.swift")
     static let locks = product(name: "ZooKeeperLocks", package: "swift-zookeeper-locks")
     static let logging = product(name: "Logging", package: "swift-log")
+    static let metrics = product(name: "CoreMetrics", package: "swift-metrics")
     static let nioCore = product(name: "NIOCore", package: "swift-nio")
     static let nioHTTP1 = product(name: "NIOHTTP1", package: "swift-nio")
     static let serviceLifecycle = product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
@@ -53,6 +54,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-configuration", from: "1.0.0", traits: []),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
+        .package(url: "https://github.com/apple/swift-metrics", from: "2.10.1"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: ["FullFoundation"]),
@@ -82,6 +84,8 @@ let package = Package(
                 .serviceLifecycle, .unixSignals,
             ],
             exclude: ["alerts.yaml", "lock.py"], resources: [.embedInCode("openapi.yaml")]),
+        .example(
+            "monitored-service", in: "Monitoring", [.hummingbird, .logging, .metrics, .nioCore, .serviceLifecycle]),
         .example("nightly-report", in: "NightlyReport"),
         .example("payment", in: "Payment"),
         .example("row-workers", in: "RowWorkers"),
@@ -90,8 +94,8 @@ let package = Package(
         .testTarget(
             name: "ServicesTests",
             dependencies: [
-                "flash-sale", "herd", "lock-service", "nightly-report", "payment", "row-workers", "soak",
-                "ExampleSupport",
+                "flash-sale", "herd", "lock-service", "monitored-service", "nightly-report", "payment", "row-workers",
+                "soak", "ExampleSupport",
                 .faultKit, .httpClient, .locks, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .subprocess, .testKit,
                 .unixSignals, .zookeeper,
             ],

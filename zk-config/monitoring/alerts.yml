@@ -1,0 +1,180 @@
+# Alert rules for Prometheus. README.md explains how to install them and what to adjust.
+groups:
+  - name: zookeeper-locks
+    rules:
+      - alert: LockLost
+        expr: increase(zookeeper_recipe_lost[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost a lock named {{ $labels.name }} ({{ $labels.reason }})"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
+
+      - alert: LockHeldTooLong
+        expr: zookeeper_recipe_longest_hold > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has held a lock named {{ $labels.name }} for {{ $value | humanizeDuration }}"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-holder-does-not-finish
+
+      # This also detects a holder that reports no metrics, such as zklock or a client of another library.
+      - alert: LockQueueStalled
+        expr: |
+          sum by (job, recipe, name) (min_over_time(zookeeper_recipe_waiting[5m])) > 0
+          and sum by (job, recipe, name) (increase(zookeeper_recipe_calls{outcome="acquired"}[5m])) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "calls are waiting for {{ $labels.name }}, and none has acquired it for 5 minutes"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-lock-is-never-acquired
+
+      - alert: LockCallsTimingOut
+        expr: |
+          sum by (job, recipe, name) (rate(zookeeper_recipe_calls{outcome="timed_out"}[5m]))
+          / sum by (job, recipe, name) (rate(zookeeper_recipe_calls[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls for {{ $labels.name }} time out"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-lock-is-never-acquired
+
+      - alert: LockCallsFailing
+        expr: increase(zookeeper_recipe_calls{outcome="failed"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "calls for {{ $labels.name }} on {{ $labels.instance }} keep failing with an error"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#acquiring-a-lock-fails-with-an-error
+
+  - name: zookeeper-elections-and-jobs
+    rules:
+      - alert: ElectionWithoutLeader
+        expr: |
+          sum by (job, path) (zookeeper_election_leader) == 0
+          and sum by (job, path) (zookeeper_election_waiting) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the election {{ $labels.path }} has candidates, but none of them is the leader"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#an-election-has-no-leader
+
+      # A term that reaches maximumTerm ends with held_too_long, which is routine.
+      - alert: LeadershipLost
+        expr: increase(zookeeper_election_lost{reason!="held_too_long"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lost the leadership of {{ $labels.path }} ({{ $labels.reason }})"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
+
+      # The delay leaves time for a retry to succeed.
+      - alert: ScheduledJobFailed
+        expr: max by (job, path) (zookeeper_job_last_failed) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the latest attempt of the job {{ $labels.path }} failed"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-scheduled-job-fails
+
+      - alert: ScheduledJobLostLock
+        expr: increase(zookeeper_job_lost[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the job {{ $labels.path }} lost its lock on {{ $labels.instance }} ({{ $labels.reason }})"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
+
+      - alert: ScheduledJobSkipped
+        expr: max by (job, path, reason) (increase(zookeeper_job_skipped{reason!="paused"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the job {{ $labels.path }} skipped a period ({{ $labels.reason }})"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-scheduled-job-does-not-run
+
+      - alert: ScheduledJobRunningTooLong
+        expr: zookeeper_job_running_for > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the job {{ $labels.path }} has run on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-holder-does-not-finish
+
+  - name: zookeeper-clients
+    rules:
+      - alert: ZooKeeperClientDisconnected
+        expr: zookeeper_clients_disconnected > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no connection to ZooKeeper, and cannot acquire locks"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-client-cannot-connect
+
+      - alert: ZooKeeperSessionExpired
+        expr: increase(zookeeper_sessions_expired[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "a session of {{ $labels.instance }} has expired"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
+
+      - alert: ZooKeeperLeaseRunningLow
+        expr: zookeeper_session_lease_remaining / zookeeper_session_timeout < 0.15
+        labels: {severity: warning}
+        annotations:
+          summary: "the lease of {{ $labels.instance }} came close to expiring while it held locks"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-lease-runs-low
+
+      - alert: ZooKeeperEphemeralBudgetLow
+        expr: zookeeper_session_ephemeral_usage > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for ephemeral znodes"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-session-runs-out-of-room
+
+      - alert: ZooKeeperWatchBudgetLow
+        expr: zookeeper_session_watch_usage > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its room for watches"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-session-runs-out-of-room
+
+      - alert: ZooKeeperCallsQueued
+        expr: zookeeper_session_queued_calls > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} lock calls are waiting inside {{ $labels.instance }}"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-session-runs-out-of-room
+
+  - name: zookeeper-servers
+    rules:
+      # Only a leader reports synced_followers. A standalone server has no leader, and is excluded.
+      - alert: ZooKeeperQuorumLost
+        expr: count by (job) (up{job="zookeeper"}) > 1 unless count by (job) (synced_followers{job="zookeeper"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no ZooKeeper server is the leader, so no lock can be acquired or kept"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-ensemble-has-lost-members-or-its-quorum
+
+      # Despite its name, quorum_size is the number of voting members.
+      - alert: ZooKeeperMemberMissing
+        expr: synced_followers{job="zookeeper"} + 1 < quorum_size{job="zookeeper"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the leader {{ $labels.instance }} lacks a follower, so the ensemble tolerates fewer failures"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-ensemble-has-lost-members-or-its-quorum
+
+      - alert: ZooKeeperSlowDisk
+        expr: rate(fsynctime_sum{job="zookeeper"}[5m]) / rate(fsynctime_count{job="zookeeper"}[5m]) > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a write to the transaction log of {{ $labels.instance }} takes {{ $value | humanize }} ms on average"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-servers-are-slow
+
+      - alert: ZooKeeperRequestBacklog
+        expr: outstanding_requests{job="zookeeper"} > 500
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} unanswered requests"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-servers-are-slow
