@@ -58,6 +58,8 @@ extension Target.Dependency {
     static let nioPosix = product("NIOPosix", of: "swift-nio", with: "Tools")
     static let serviceLifecycle = product(
         "ServiceLifecycle", of: "swift-service-lifecycle", with: "ServiceLifecycleSupport")
+    static let shutdownTrigger = product(
+        "ServiceLifecycleTestKit", of: "swift-service-lifecycle", with: "ServiceLifecycleSupport")
     static let metrics = product("CoreMetrics", of: "swift-metrics", with: "MetricsSupport")
     static let tracing = product("Tracing", of: "swift-distributed-tracing", with: "DistributedTracingSupport")
     static let configuration = product("Configuration", of: "swift-configuration", with: "ConfigurationSupport")
@@ -103,7 +105,9 @@ let package = Package(
         ),
         .target(
             name: "ZooKeeperLocks",
-            dependencies: ["Locking", "ZooKeeper", .logging, .serviceLifecycle, .metrics, .tracing],
+            dependencies: [
+                "Locking", "ZooKeeper", .logging, .serviceLifecycle, .shutdownTrigger, .metrics, .tracing,
+            ],
             swiftSettings: settings
         ),
         .target(
@@ -135,8 +139,7 @@ let package = Package(
             name: "ZooKeeperLocksTests",
             dependencies: [
                 "Everyday", "Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
-                .configuration, .serviceLifecycle,
-                .product("ServiceLifecycleTestKit", of: "swift-service-lifecycle", with: "ServiceLifecycleSupport"),
+                .configuration, .serviceLifecycle, .shutdownTrigger,
                 .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
                 .product("InMemoryTracing", of: "swift-distributed-tracing", with: "DistributedTracingSupport"),
             ],

@@ -59,7 +59,21 @@ struct ConnectionOptions: ParsableArguments {
     }
 
     private func serviceSettings() throws -> ServiceSettings {
-        serversSetting?.source == ServiceSettings.serversVariable ? try .fromEnvironment() : ServiceSettings()
+        guard serversSetting?.source == ServiceSettings.serversVariable else { return ServiceSettings() }
+        return try .read(ServiceSettings.Group.allCases.filter { !overrides($0) })
+    }
+
+    private func overrides(_ group: ServiceSettings.Group) -> Bool {
+        switch group {
+        case .sessionTimeout: sessionTimeout != nil
+        case .credential: hasDigestCredential
+        case .tls: tls.isSpecified
+        case .sasl: sasl.isSpecified
+        }
+    }
+
+    private var hasDigestCredential: Bool {
+        authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
     }
 
     /// - Parameter sessionTimeout: The shortest session timeout to use unless `--session-timeout` is given.
@@ -73,8 +87,7 @@ struct ConnectionOptions: ParsableArguments {
             ?? Self.defaultSessionTimeout
         configuration.connectTimeout = .seconds(10)
         configuration.credentials = try credential().map { [$0] } ?? service.credentials
-        // If ZKLOCK_TLS is set and there are no settings, it has turned TLS off.
-        configuration.tls = try tls.settings() ?? (Environment["ZKLOCK_TLS"] == nil ? service.tls : nil)
+        configuration.tls = try tls.settings() ?? service.tls
         configuration.sasl = try sasl.settings() ?? service.sasl
         if configuration.tls == nil { try Environment.rejectEmpty("ZKLOCK_TLS", "ZKLOCK_TLS_CA", "ZKLOCK_TLS_CERT") }
         if configuration.sasl == nil {
@@ -95,8 +108,7 @@ struct ConnectionOptions: ParsableArguments {
 
     /// Whether an option or environment variable gives the client an identity. Reading its files may still fail.
     var hasCredentialSource: Bool {
-        authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
-            || sasl.isSpecified || tls.hasCertificate
+        hasDigestCredential || sasl.isSpecified || tls.hasCertificate
             // An invalid variable counts too, so that `configuration` gets to report it.
             || (try? serviceSettings())?.hasIdentity ?? true
     }

@@ -45,6 +45,12 @@ struct TLSOptions: ParsableArguments {
             valueName: "file"), completion: .file())
     var keyPasswordFile: String?
 
+    /// Whether an option or environment variable turns TLS on or off. Reading the settings may still fail.
+    var isSpecified: Bool {
+        tls || authority != nil || hasCertificate || Environment["ZKLOCK_TLS"] != nil
+            || Environment["ZKLOCK_TLS_CA"] != nil
+    }
+
     /// Whether an option or environment variable specifies a client certificate.
     var hasCertificate: Bool { certificate != nil || Environment["ZKLOCK_TLS_CERT"] != nil }
 

@@ -55,15 +55,39 @@ tests:
     interval: 30s
     input_series:
       - {series: 'zookeeper_recipe_longest_hold{job="shop",instance="a",name="orders"}', values: '0+30x60'}
-      - {series: 'zookeeper_recipe_waiting{job="shop",instance="b",name="orders"}', values: '0x1 1x60'}
-      - {series: 'zookeeper_recipe_calls{job="shop",instance="a",name="orders",outcome="acquired"}', values: '1x60'}
+      - {series: 'zookeeper_recipe_longest_wait{job="shop",instance="b",name="orders"}', values: '0+30x60'}
     promql_expr_test:
       - {expr: *firing, eval_time: 4m, exp_samples: []}
       - expr: *firing
         eval_time: 8m
         exp_samples:
           - {labels: '{alertname="LockHeldTooLong"}', value: 1}
-          - {labels: '{alertname="LockQueueStalled"}', value: 1}
+          - {labels: '{alertname="LockWaitTooLong"}', value: 1}
+
+  - name: a loss and a skip precede the first scrape
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_recipe_lost{job="shop",instance="a",name="orders",reason="node_deleted"}', values: '_x8 1x50'}
+      - {series: 'zookeeper_job_skipped{job="shop",instance="a",path="/p",reason="missed"}', values: '_x8 3x50'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="LockLost"}', value: 1}
+          - {labels: '{alertname="ScheduledJobSkipped"}', value: 1}
+      - {expr: *firing, eval_time: 20m, exp_samples: []}
+
+  - name: terms keep ending immediately
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_election_leader{job="shop",instance="a",path="/p"}', values: '0x60'}
+      - {series: 'zookeeper_election_waiting{job="shop",instance="a",path="/p"}', values: '0x60'}
+      - {series: 'zookeeper_election_terms{job="shop",instance="a",path="/p"}', values: '0+6x60'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ElectionWithoutLeader"}', value: 1}
 
   - name: calls keep timing out or failing
     interval: 30s
@@ -84,6 +108,7 @@ tests:
     input_series:
       - {series: 'zookeeper_election_leader{job="shop",instance="a",path="/p"}', values: '1x1 0x60'}
       - {series: 'zookeeper_election_waiting{job="shop",instance="a",path="/p"}', values: '0x1 1x60'}
+      - {series: 'zookeeper_election_terms{job="shop",instance="a",path="/p"}', values: '1x60'}
       - {series: 'zookeeper_election_lost{job="shop",instance="a",path="/p",reason="lease_expired"}', values: '0x1 1x60'}
     promql_expr_test:
       - expr: *firing

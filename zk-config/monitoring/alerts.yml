@@ -2,8 +2,11 @@
 groups:
   - name: zookeeper-locks
     rules:
+      # The second condition detects a loss that occurred before the series was first scraped.
       - alert: LockLost
-        expr: increase(zookeeper_recipe_lost[10m]) > 0
+        expr: |
+          increase(zookeeper_recipe_lost[10m]) > 0
+          or (zookeeper_recipe_lost > 0 unless zookeeper_recipe_lost offset 10m)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost a lock named {{ $labels.name }} ({{ $labels.reason }})"
@@ -16,15 +19,12 @@ groups:
           summary: "{{ $labels.instance }} has held a lock named {{ $labels.name }} for {{ $value | humanizeDuration }}"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-holder-does-not-finish
 
-      # This also detects a holder that reports no metrics, such as zklock or a client of another library.
-      - alert: LockQueueStalled
-        expr: |
-          sum by (job, recipe, name) (min_over_time(zookeeper_recipe_waiting[5m])) > 0
-          and sum by (job, recipe, name) (increase(zookeeper_recipe_calls{outcome="acquired"}[5m])) == 0
-        for: 1m
+      # This also detects a hung holder that reports no metrics, such as zklock or a client of another library.
+      - alert: LockWaitTooLong
+        expr: zookeeper_recipe_longest_wait > 300
         labels: {severity: warning}
         annotations:
-          summary: "calls are waiting for {{ $labels.name }}, and none has acquired it for 5 minutes"
+          summary: "a call on {{ $labels.instance }} has waited for {{ $labels.name }} for {{ $value | humanizeDuration }}"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-lock-is-never-acquired
 
       - alert: LockCallsTimingOut
@@ -50,7 +50,7 @@ groups:
       - alert: ElectionWithoutLeader
         expr: |
           sum by (job, path) (zookeeper_election_leader) == 0
-          and sum by (job, path) (zookeeper_election_waiting) > 0
+          and sum by (job, path) (max_over_time(zookeeper_election_waiting[2m]) + increase(zookeeper_election_terms[2m])) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -65,7 +65,7 @@ groups:
           summary: "{{ $labels.instance }} lost the leadership of {{ $labels.path }} ({{ $labels.reason }})"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
 
-      # The delay leaves time for a retry to succeed.
+      # The delay leaves time for the retry of a short job to succeed.
       - alert: ScheduledJobFailed
         expr: max by (job, path) (zookeeper_job_last_failed) == 1
         for: 2m
@@ -81,8 +81,13 @@ groups:
           summary: "the job {{ $labels.path }} lost its lock on {{ $labels.instance }} ({{ $labels.reason }})"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
 
+      # After a downtime, an instance counts the missed periods before it is first scraped.
       - alert: ScheduledJobSkipped
-        expr: max by (job, path, reason) (increase(zookeeper_job_skipped{reason!="paused"}[10m])) > 0
+        expr: |
+          max by (job, path, reason) (
+            increase(zookeeper_job_skipped{reason!="paused"}[10m]) > 0
+            or (zookeeper_job_skipped{reason!="paused"} > 0 unless zookeeper_job_skipped offset 10m)
+          )
         labels: {severity: warning}
         annotations:
           summary: "the job {{ $labels.path }} skipped a period ({{ $labels.reason }})"
@@ -113,7 +118,7 @@ groups:
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#holders-lose-their-locks
 
       - alert: ZooKeeperLeaseRunningLow
-        expr: zookeeper_session_lease_remaining / zookeeper_session_timeout < 0.15
+        expr: zookeeper_session_lease_remaining / zookeeper_session_timeout < 0.1
         labels: {severity: warning}
         annotations:
           summary: "the lease of {{ $labels.instance }} came close to expiring while it held locks"

@@ -17,6 +17,6 @@ scrape_configs:
       - targets: [127.0.0.1:7000, 127.0.0.1:7001, 127.0.0.1:7002]
     # Needed only for an exporter that reports the names of the mntr command.
     metric_relabel_configs:
-      - {source_labels: [__name__], target_label: __name__, regex: zk_sum_(.*), replacement: "${1}_sum"}
-      - {source_labels: [__name__], target_label: __name__, regex: zk_cnt_(.*), replacement: "${1}_count"}
-      - {source_labels: [__name__], target_label: __name__, regex: zk_(.*), replacement: "${1}"}
+      - {source_labels: [__name__], target_label: __name__, regex: "zk_sum_([a-z].*)", replacement: "${1}_sum"}
+      - {source_labels: [__name__], target_label: __name__, regex: "zk_cnt_([a-z].*)", replacement: "${1}_count"}
+      - {source_labels: [__name__], target_label: __name__, regex: "zk_([a-z].*)", replacement: "${1}"}

@@ -3,7 +3,7 @@ import Locking
 /// How close a session is to its limits at one moment.
 struct SessionHealth: Hashable, Sendable {
     struct LeaseMargin: Hashable, Sendable {
-        /// The time until the lease expires. It equals `timeout` if no holder depends on the lease.
+        /// The time until the first holder must stop. It equals `timeout` if no holder depends on the lease.
         var remaining: Duration
         var timeout: Duration
 
@@ -21,8 +21,7 @@ struct SessionHealth: Hashable, Sendable {
 extension Session {
     var health: SessionHealth {
         core.withLock { core in
-            // The deadline is the time at which the first holder must stop, one stop margin before its lease expires.
-            let remaining = core.lease.deadline.map { max(.zero, $0 + core.lease.intervals.stopMargin - .now) }
+            let remaining = core.lease.deadline.map { max(.zero, $0 - .now) }
             return SessionHealth(
                 lease: .init(remaining: remaining ?? core.timeout, timeout: core.timeout),
                 watchUsage: Double(core.watches.bytesInUse) / Double(WatchTable.byteBudget),

@@ -64,6 +64,12 @@ public final class Lease: Sendable {
     ///   part of the outer lease's body.
     func currentLoss(_ stage: BodyStage? = nil) -> LossReason? { holder.currentLoss(isNested ? nil : stage) }
 
+    /// Ends the lease because a request has found its znode missing, and returns the error to throw.
+    func recordDeletedNode() -> LockError {
+        contender.endEarly(.nodeDeleted)
+        return .lost(path, currentLoss() ?? .nodeDeleted, token: fencingToken)
+    }
+
     deinit {
         guard nestedRelease == nil, !isLockReleased else { return }
         if currentLoss() == nil {

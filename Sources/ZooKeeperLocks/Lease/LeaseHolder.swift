@@ -36,7 +36,7 @@ extension LeaseHolder {
     private func logLoss(_ reason: LossReason) {
         guard let (token, time) = grant else { return }
         let configuration = contender.configuration
-        LossLog.of(contender.client).report(
+        contender.client.report(
             LostHold(
                 path: contender.path, reason: reason, token: token, grantTime: time, recipe: configuration.recipe,
                 name: configuration.metricsName, label: configuration.label, count: contender.driver.paths.count))

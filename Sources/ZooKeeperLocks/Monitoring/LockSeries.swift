@@ -1,5 +1,4 @@
 #if MetricsSupport
-import Locking
 import ZooKeeper
 
 internal import CoreMetrics
@@ -14,7 +13,8 @@ final class LockSeries: Sendable {
     let contended: Counter?
     let waits: Timer?
     let holds: Timer?
-    let longestHold: LongestHold?
+    let longestWait: OldestAge?
+    let longestHold: OldestAge?
     let lost: [LossCause: Counter]
 
     /// Every counter is created now, because a monitoring system cannot see an increase in a series that is new.
@@ -36,19 +36,20 @@ final class LockSeries: Sendable {
         }
         waiting = MetricsBackend.Gauge(meter("waiting"))
         lost = LossCause.allCases.reduce(into: [:]) { $0[$1] = counter("lost", ("reason", $1.rawValue)) }
+        longestWait = recipe.isLongRunning ? nil : OldestAge(meter("longest_wait"))
         switch recipe {
         case .election:
             calls = [.acquired: counter("terms")]
             (held, contended, waits, holds, longestHold) = (nil, nil, nil, nil, nil)
         case .job:
-            longestHold = LongestHold(meter("running_for"))
+            longestHold = OldestAge(meter("running_for"))
             (held, calls, contended, waits, holds) = (nil, [:], nil, nil, nil)
         default:
             calls = ObservedWait.Outcome.allCases.reduce(into: [:]) {
                 $0[$1] = counter("calls", ("outcome", $1.rawValue))
             }
             (held, contended) = (MetricsBackend.Gauge(meter("held")), counter("contended"))
-            (waits, holds, longestHold) = (timer("wait"), timer("hold"), LongestHold(meter("longest_hold")))
+            (waits, holds, longestHold) = (timer("wait"), timer("hold"), OldestAge(meter("longest_hold")))
         }
     }
 }
@@ -76,47 +77,6 @@ struct LockTotals: Sendable {
         }
         waits[.unavailable] = waits[.timedOut]
         self.waits = waits
-    }
-}
-
-/// Keeps a meter at the age of the oldest current hold, in seconds. A timer records a hold only when it ends, and so
-/// never shows a holder that hangs.
-final class LongestHold: Sendable {
-    private struct State {
-        var starts = SlotArray<Uptime>()
-        var isScheduled = false
-    }
-
-    private let meter: Meter
-    private let state = Locked(State())
-
-    init(_ meter: Meter) { self.meter = meter }
-
-    /// Returns the key to pass to ``remove(_:)``.
-    func add(_ start: Uptime) -> UInt64 {
-        let (key, wasScheduled) = state.withLock { state in
-            defer { state.isScheduled = true }
-            return (state.starts.insert(start), state.isScheduled)
-        }
-        if !wasScheduled { scheduleSample() }
-        return key
-    }
-
-    func remove(_ key: UInt64) { _ = state.withLock { $0.starts.remove(key) } }
-
-    private func scheduleSample() {
-        TimerThread.shared.schedule(at: .now + MetricsBackend.samplingInterval) { self.sample() }
-    }
-
-    private func sample() {
-        let oldest = state.withLock { state in
-            var oldest: Uptime?
-            state.starts.forEach { oldest = min(oldest ?? $1, $1) }
-            state.isScheduled = oldest != nil
-            return oldest
-        }
-        meter.set(oldest.map { (Uptime.now - $0) / .seconds(1) } ?? 0)
-        if oldest != nil { scheduleSample() }
     }
 }
 #endif

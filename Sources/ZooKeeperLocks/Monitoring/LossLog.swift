@@ -17,6 +17,13 @@ struct LostHold: Sendable {
     var count = 1
 }
 
+extension ZooKeeperClient {
+    func report(_ loss: LostHold) {
+        if loss.reason == .leaseExpired || loss.reason == .sessionExpired { recordExpiredLease() }
+        attachments.value(of: LossLog.self) { LossLog(configuration.logger) }.report(loss)
+    }
+}
+
 /// Logs the losses of one client at a limited rate, because one expired session can lose thousands of locks.
 final class LossLog: Sendable {
     /// How long losses are counted before a summary is logged.
@@ -25,11 +32,7 @@ final class LossLog: Sendable {
     private let logger: Logger
     private let limiter = Locked(LossLogLimiter())
 
-    private init(_ logger: Logger) { self.logger = logger }
-
-    static func of(_ client: ZooKeeperClient) -> LossLog {
-        client.attachments.value(of: LossLog.self) { LossLog(client.configuration.logger) }
-    }
+    init(_ logger: Logger) { self.logger = logger }
 
     func report(_ loss: LostHold) {
         guard logger.logLevel <= .warning else { return }
@@ -44,12 +47,13 @@ final class LossLog: Sendable {
     }
 
     private func logSummary() {
-        let counts = limiter.withLock { $0.takeSummary() }
-        for cause in LossCause.allCases {
-            guard let count = counts[cause] else { continue }
+        for (kind, count) in limiter.withLock({ $0.takeSummary() }) {
             logger.report(
                 .warning, "lost further locks, which are logged individually only at the debug level",
-                metadata: ["zookeeper.lock.count": "\(count)", "zookeeper.lock.reason": "\(cause.rawValue)"])
+                metadata: [
+                    "zookeeper.lock.losses": "\(count)", "zookeeper.lock.recipe": "\(kind.recipe.rawValue)",
+                    "zookeeper.lock.reason": "\(kind.cause.rawValue)",
+                ])
         }
     }
 }

@@ -9,6 +9,12 @@ struct LossLogLimiter {
         var name: String?
     }
 
+    /// What a summary counts. Unlike a group, it has a fixed number of values.
+    struct Kind: Hashable, Sendable {
+        var recipe: RecipeKind
+        var cause: LossCause
+    }
+
     enum Verdict: Hashable, Sendable {
         case log
         /// The loss is only counted. The caller must take a summary later if it is the first since the last summary.
@@ -22,12 +28,12 @@ struct LossLogLimiter {
     private var windowEnd: Uptime?
     private var logged: [Group: Int] = [:]
     private var loggedTotal = 0
-    private var counted: [LossCause: Int] = [:]
+    private var counted: [Kind: Int] = [:]
 
     mutating func record(_ cause: LossCause, in group: Group, at now: Uptime) -> Verdict {
         if windowEnd.map({ $0 <= now }) ?? true { (windowEnd, logged, loggedTotal) = (now + Self.window, [:], 0) }
         guard loggedTotal < Self.limit, logged[group, default: 0] < Self.limitPerGroup else {
-            defer { counted[cause, default: 0] += 1 }
+            defer { counted[Kind(recipe: group.recipe, cause: cause), default: 0] += 1 }
             return .count(isFirst: counted.isEmpty)
         }
         logged[group, default: 0] += 1
@@ -35,8 +41,8 @@ struct LossLogLimiter {
         return .log
     }
 
-    /// Returns how many losses had no warning since the last call, by cause.
-    mutating func takeSummary() -> [LossCause: Int] {
+    /// Returns how many losses had no warning since the last call.
+    mutating func takeSummary() -> [Kind: Int] {
         defer { counted = [:] }
         return counted
     }

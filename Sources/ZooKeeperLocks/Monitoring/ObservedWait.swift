@@ -27,13 +27,16 @@ struct ObservedWait {
 
     private let span: LockSpan?
     #if MetricsSupport
-    private let observed: (metrics: LockMetrics, start: Uptime)?
+    private let observed: (metrics: LockMetrics, start: Uptime, key: UInt64?)?
     #endif
 
     init(_ lockQueue: LockQueue) {
         span = LockSpan("zookeeper.lock.wait", lockQueue.path)
         #if MetricsSupport
-        observed = lockQueue.metrics.map { ($0, .now) }
+        observed = lockQueue.metrics.map { metrics in
+            let start = Uptime.now
+            return (metrics, start, metrics.series.longestWait?.add(start))
+        }
         guard let metrics = observed?.metrics else { return }
         metrics.series.waiting.increment()
         if metrics.isPartOfTotals { metrics.totals.waiting.increment() }
@@ -50,14 +53,17 @@ struct ObservedWait {
     func ended(with error: LockError, timeout: Duration?) {
         let outcome = Outcome(error)
         span?.end(outcome, error)
-        record(outcome == .timedOut && timeout == .zero ? .unavailable : outcome, isHandover: false)
+        // A timeout with another error has a cause in the session, such as a lack of room.
+        let isUnavailable = if case .timedOut = error { timeout == .zero } else { false }
+        record(isUnavailable ? .unavailable : outcome, isHandover: false)
     }
 
     private func record(_ outcome: Outcome, isHandover: Bool) {
         #if MetricsSupport
-        guard let (metrics, start) = observed else { return }
+        guard let (metrics, start, key) = observed else { return }
         let (series, nanoseconds) = (metrics.series, (Uptime.now - start).nanoseconds)
         series.waiting.decrement()
+        if let key { series.longestWait?.remove(key) }
         series.calls[outcome]?.increment()
         if isHandover { series.contended?.increment() }
         if outcome == .acquired || outcome == .timedOut { series.waits?.recordNanoseconds(nanoseconds) }

@@ -22,6 +22,9 @@ import ZooKeeperTestKit
                 let listed = try await run(#""$ZKLOCK" ls --json /"#)
                 #expect(listed.output.contains("shop-1") && listed.output.contains("holdingSinceMs"), "\(listed)")
                 #expect(try await run(#""$ZKLOCK" run --private /y -- true"#).status == 0)
+                let ignored = "unset ZOOKEEPER_PASSWORD; ZOOKEEPER_REQUEST_TIMEOUT=5s ZOOKEEPER_SESSION_TIMEOUT=10s"
+                let overridden = try await run(#"\#(ignored) ZKLOCK_AUTH=a:b "$ZKLOCK" test --session-timeout 10s /z"#)
+                #expect(overridden.status == 1, "\(overridden)")
                 for command in [
                     #""$ZKLOCK" ls --servers "$ZOOKEEPER_SERVERS" /x"#, #"ZKLOCK_AUTH=other:x "$ZKLOCK" ls /x"#,
                     #"ZKLOCK_SERVERS="$ZOOKEEPER_SERVERS" ZOOKEEPER_SERVERS=: "$ZKLOCK" ls /x"#,
@@ -36,6 +39,7 @@ import ZooKeeperTestKit
 
     @Test(arguments: [
         ("ZOOKEEPER_TLS_ENABLED=maybe", "tls.enabled is not a Boolean"),
+        ("ZOOKEEPER_SESSION_TIMEOUT=30000", "ZOOKEEPER_SESSION_TIMEOUT must be"),
         ("ZOOKEEPER_SERVERS=user@host", "ZOOKEEPER_SERVERS: "),
     ])
     func invalidVariableIsAUsageError(variable: String, message: String) async throws {

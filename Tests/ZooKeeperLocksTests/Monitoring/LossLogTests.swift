@@ -1,3 +1,4 @@
+import Locking
 import TestSupport
 import Testing
 import ZooKeeper
@@ -45,8 +46,14 @@ import ZooKeeperTestKit
 
     @Test func loggedHoldTimeIsMeasuredFromTheGrant() async throws {
         try await withClient { client in
+            let previous = try await client.lock("/lock").acquire()
+            async let waiter = client.lock("/lock", options: .init(maximumHold: .seconds(1))).acquire()
+            try await waitForChildren(of: previous.path, client, count: 2)
+            // Let the wait last long enough to be noticed if it were counted.
+            #expect(try await client.lock("/lock").tryAcquire(timeout: .milliseconds(300)) == nil)
             let start = ContinuousClock.now
-            let lease = try await client.lock("/lock", options: .init(maximumHold: .seconds(1))).acquire()
+            await previous.release()
+            let lease = try await waiter
             let line = try await lines.line(containing: "held_too_long")
             let seconds = try #require(Double(line.split(separator: #"held-for": "#)[1].prefix { $0 != " " }))
             #expect(seconds >= 0.999 && .seconds(seconds) <= .now - start + .milliseconds(1))
@@ -63,7 +70,7 @@ import ZooKeeperTestKit
             try await ensemble.expireSession(of: client)
             try await waitUntil {
                 let counts = lines.all.filter { $0.contains("lost further locks") }.compactMap {
-                    Int($0.split(separator: #"count": "#)[1].prefix(while: \.isNumber))
+                    Int($0.split(separator: #"losses": "#)[1].prefix(while: \.isNumber))
                 }
                 return await counts.reduce(0, +) + losses().count == 201
             }
@@ -71,6 +78,34 @@ import ZooKeeperTestKit
             #expect(logged.count < 100)
             #expect(logged.count { $0.contains("multi_lock") && $0.contains(#"count": 2"#) } == 1)
             for lease in leases { await lease.release() }
+        }
+    }
+
+    @Test func lossThatOnlyAFailedWriteRevealsIsLogged() async throws {
+        try await withClient { client in
+            await #expect(throws: LockError.self) {
+                try await client.runOnce("/result").value { lease in
+                    try await client.delete(lease.node)
+                    return []
+                }
+            }
+            let writer = try await client.readWriteLock("/lock").writeLock.acquire()
+            try await client.delete(writer.node)
+            await #expect(throws: LockError.self) { try await writer.downgrade() }
+            await writer.release()
+            #expect(await losses().count { $0.contains("node_deleted") } == 2)
+        }
+    }
+
+    /// After a pause, the deletion that the end of the session caused can be handled before the overdue lease timer.
+    @Test func deletionAfterTheLeaseHasExpiredIsReportedAsTheExpiry() async throws {
+        try await withClient { client in
+            let lease = try await client.lock("/lock").acquire()
+            let events = lease.events
+            lease.contender.state.withLock { $0.expiredAt = .now }
+            try await client.delete(lease.node)
+            #expect(await events.first { _ in true } == .lost(.leaseExpired))
+            await lease.release()
         }
     }
 
@@ -95,7 +130,7 @@ import ZooKeeperTestKit
             (0..<12).map { _ in record(0) }
                 == Array(repeating: .log, count: 10) + [.count(isFirst: true), .count(isFirst: false)])
         #expect((1...200).count { record($0, after: 9) == .log } == 90)
-        #expect(limiter.takeSummary() == [.leaseExpired: 112])
+        #expect(limiter.takeSummary() == [.init(recipe: .lock, cause: .leaseExpired): 112])
         #expect(record(0, after: 9) == .count(isFirst: true))
         #expect(record(0, after: 10) == .log)
     }

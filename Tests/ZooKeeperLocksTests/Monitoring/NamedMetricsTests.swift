@@ -102,6 +102,34 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func turnCountsAsContendedOnlyIfItWaitedForAHolder() async throws {
+        try await withClient { client in
+            let lock = try client.lock("/l", options: .init(fairness: .perProcess(maxConsecutive: 8)))
+            for _ in 0..<3 { try await lock.withLock { _ in } }
+            let (first, isQueued) = (try await lock.acquire(), Promise<Void>())
+            let next = Task { try await lock.acquire { _ in isQueued.resolve(()) } }
+            await isQueued.value()
+            await first.release()
+            try await next.value.release()
+            #expect(try count("recipe.contended", [("recipe", "lock"), ("name", "unnamed")]) == 1)
+        }
+    }
+
+    @Test func attemptThatIsStoppedWithItsInstanceIsNotReportedAsFailed() async throws {
+        try await withClient { client in
+            let job = try client.schedule("/job", every: .seconds(60))
+            let period = ExternalPeriod(60_000..<120_000, schedule: "")
+            try await job.lock.withLock { lease in
+                guard case .began(let attempt) = try await job.ledger.begin(period, holding: lease) else { return }
+                for isCancelled in [true, false] {
+                    let record = attempt.record.finished(after: .zero, failure: "stopped", isCancelled: isCancelled)
+                    JobMetrics(job.path, client: client).report(record, isPaused: false)
+                }
+            }
+            #expect(try metrics.expectGauge("zookeeper.job.last_failed", [("path", "/job")]).values == [0, 1])
+        }
+    }
+
     @Test func namesBeyondTheLimitShareOneSeries() async throws {
         try await withClient { client in
             for number in 0...MetricsRegistry.maximumNames { _ = try client.lock("/l", options: named("n\(number)")) }
@@ -145,16 +173,33 @@ import ZooKeeperTestKit
         #expect(metrics.meters.filter { $0.label.hasPrefix("zookeeper.lock.") }.flatMap(\.values) == [])
     }
 
-    @Test func longestHoldGrowsWhileAHolderHangsAndReturnsToZero() async throws {
+    @Test func longestHoldAndWaitGrowWhileOneKeyIsStuckAndReturnToZero() async throws {
         try await withClient { client in
             let orders = try client.keyedLock("/orders", options: named("orders"))
+            func ages() throws -> [Double] {
+                try ["hold", "wait"].map { try value("recipe.longest_\($0)", ordersSeries) }
+            }
             let hung = try await orders.acquire("1")
+            async let waiter: Void = orders.withLock("1") { _ in }
             try await waitUntil {
                 try await orders.withLock("2") { _ in }
-                return try value("recipe.longest_hold", ordersSeries) > 1.5
+                return try ages().allSatisfy { $0 > 1.5 }
             }
             await hung.release()
-            try await waitUntil { try value("recipe.longest_hold", ordersSeries) == 0 }
+            try await waiter
+            try await waitUntil { try ages() == [0, 0] }
+        }
+    }
+
+    @Test func expiredLeaseIsReportedAsNoTimeLeft() async throws {
+        try await withClient { client in
+            let lease = try await client.lock("/lock").acquire()
+            try await ensemble.expireSession(of: client)
+            let gauge = try metrics.expectMeter("zookeeper.session.lease_remaining")
+            let samples = gauge.values.count
+            try await waitUntil { gauge.values.count > samples + 1 }
+            #expect(gauge.lastValue == 0)
+            await lease.release()
         }
     }
 

@@ -14,6 +14,7 @@ import Testing
         let sessions = [health(lease: 2, of: 4, watches: 0.5, calls: 1), health(lease: 3, of: 30, calls: 2)]
         #expect(window.add(sessions) == health(lease: 3, of: 30, watches: 0.5, calls: 3))
         #expect(window.add([]) == nil)
+        #expect(window.add([health(lease: 5, of: 12)]) == health(lease: 5, of: 12))
     }
 
     @Test func shortLeaseStaysVisibleForOneWindow() {

@@ -7,6 +7,7 @@ internal import CoreMetrics
 struct ClientMetrics: Sendable {
     #if MetricsSupport
     let backend: MetricsBackend
+    private let sessionGauges: SessionGauges
     private let connected: MetricsBackend.Gauge
     private let expired: Counter
     private let reads: Timer
@@ -16,6 +17,7 @@ struct ClientMetrics: Sendable {
         guard let backend = MetricsBackend.current else { return nil }
         let factory = backend.factory
         self.backend = backend
+        sessionGauges = backend.attachments.value(of: SessionGauges.self) { SessionGauges(factory) }
         connected = backend.gauge("zookeeper.clients.connected")
         expired = Counter(label: "zookeeper.sessions.expired", factory: factory)
         reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")], factory: factory)
@@ -28,7 +30,13 @@ struct ClientMetrics: Sendable {
     /// Reports the health of the client's sessions until the client is closed.
     func startSampling(_ keeper: SessionKeeper) {
         #if MetricsSupport
-        backend.attachments.value(of: SessionGauges.self) { SessionGauges(backend.factory) }.add(keeper)
+        sessionGauges.add(keeper)
+        #endif
+    }
+
+    func recordExpiredLease() {
+        #if MetricsSupport
+        sessionGauges.recordExpiredLease()
         #endif
     }
 
@@ -45,4 +53,9 @@ struct ClientMetrics: Sendable {
         (isWrite ? writes : reads).recordNanoseconds(duration.nanoseconds)
         #endif
     }
+}
+
+extension ZooKeeperClient {
+    /// Records in the metrics that a holder has run out of lease.
+    package func recordExpiredLease() { keeper.metrics?.recordExpiredLease() }
 }

@@ -5,11 +5,20 @@ struct HealthWindow {
     static let length = 60
 
     private var leases: [SessionHealth.LeaseMargin] = []
+    private var hasExpiredLease = false
+
+    /// Makes the next sample show no time left. No sample sees the end of a lease while the process is paused.
+    mutating func recordExpiredLease() { hasExpiredLease = true }
 
     /// Adds one sample of every session, and returns the worst value of each kind, or `nil` if there is no session.
     /// The queued calls are added up.
     mutating func add(_ sessions: [SessionHealth]) -> SessionHealth? {
-        guard let shortest = sessions.map(\.lease).min(by: { $0.fraction < $1.fraction }) else { return nil }
+        defer { hasExpiredLease = false }
+        guard var shortest = sessions.map(\.lease).min(by: { $0.fraction < $1.fraction }) else {
+            leases = []
+            return nil
+        }
+        if hasExpiredLease { shortest.remaining = .zero }
         leases = leases.suffix(Self.length - 1) + [shortest]
         // Prefer the latest of equal samples, because the negotiated timeout may differ from the requested one.
         let lease = leases.reversed().min { $0.fraction < $1.fraction } ?? shortest

@@ -43,6 +43,8 @@ final class SessionGauges: Sendable {
         if !wasScheduled { TimerThread.shared.schedule(at: .now) { self.sample() } }
     }
 
+    func recordExpiredLease() { state.withLock { $0.window.recordExpiredLease() } }
+
     private func sample() {
         let keepers = state.withLock { state in
             let keepers = state.clients.compactMap(\.keeper).filter { $0.broadcast.state != .closed }

@@ -38,7 +38,21 @@ extension Contender: LeaseHolder {
         return withHoldState(\.loss) ?? .leaseExpired
     }
 
-    func endEarly(_ reason: LossReason) { driver.endLease(reason) }
+    func endEarly(_ reason: LossReason) {
+        driver.endLease(reason)
+        // If another thread is running the machine, the event is only queued. A release must not overtake the loss,
+        // which would then be neither logged nor counted.
+        if state.withLock({ $0.grant != nil && $0.holdState.loss == nil && !$0.holdState.isReleased }) { lose(reason) }
+    }
+
+    /// Notifies the holder that the lease is lost.
+    func lose(_ reason: LossReason) {
+        // After a pause of the process, the deletion that the end of the session caused can arrive before anything has
+        // noticed the expiry.
+        let reason = reason == .nodeDeleted && validUntil <= .now ? .leaseExpired : reason
+        // With a shared contender, each turn has its own lease and handles the cleanup after a loss.
+        configuration.turns == nil ? handleLoss(reason) : notifyLoss(reason)
+    }
 
     /// Verifies that the lease is held, with one quorum write that checks that the contender's znodes exist.
     ///

@@ -117,7 +117,7 @@ final class MultiLockDriver: MachineDriver {
             let own = QueueMachine.OwnNode(name: nodes[0].name, czxid: czxid)
             let others = nodes.dropFirst().map(path)
             finishWait(.granted(.init(own: own, others: others, claim: lockQueue.policy.claim, session: session)))
-        case .lose(let reason): withCore(\.contender)?.handleLoss(reason)
+        case .lose(let reason): withCore(\.contender)?.lose(reason)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(.stripeLayoutMismatch(let expected, let found), _, _):
             reportExit(.stripeLayoutMismatch(expected: expected, found: found), nil, stripes?.path ?? paths[0])

@@ -113,10 +113,7 @@ final class QueueDriver: MachineDriver {
         case .grant(let own):
             guard let session = entry?.session else { return }
             finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
-        case .lose(let reason):
-            guard let contender = withCore(\.contender) else { return }
-            // With a shared contender, each turn has its own lease and handles the cleanup after a loss.
-            takesTurns ? contender.notifyLoss(reason) : contender.handleLoss(reason)
+        case .lose(let reason): withCore(\.contender)?.lose(reason)
         case .notifyDowngrade(let result): withCore(\.contender)?.completeDowngrade(result)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)

@@ -85,7 +85,7 @@ extension ClaimedBatch {
 
     private func logLoss(of indices: [Int], _ reason: LossReason) {
         guard let first = indices.first.map({ items[$0] }) else { return }
-        LossLog.of(recipe.client).report(
+        recipe.client.report(
             LostHold(
                 path: path, reason: reason, token: first.fencingToken, grantTime: Uptime(claimedAt),
                 recipe: .batchClaim,

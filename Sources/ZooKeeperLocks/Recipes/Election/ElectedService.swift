@@ -1,6 +1,6 @@
 #if ServiceLifecycleSupport
-import Logging
 public import ServiceLifecycle
+import ServiceLifecycleTestKit
 import ZooKeeper
 
 /// A service that runs only on the instance that is currently the leader. See
@@ -22,15 +22,28 @@ public struct ElectedService<Elected: Service>: Service {
         try await election.run { lease in
             let service = try await make(lease)
             guard revocationGracePeriod != nil else { return try await service.run() }
-            // A group of its own lets the service shut down without the rest of the application. It also passes on the
-            // shutdown of the application's group.
-            let group = ServiceGroup(
-                configuration: .init(
-                    services: [.init(service: service, successTerminationBehavior: .gracefullyShutdownGroup)],
-                    logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() }))
-            let request = lease.whenRevoked { await group.triggerGracefulShutdown() }
-            defer { request.cancel() }
-            try await group.run()
+            try await Self.run(service, shuttingDownWhenRevoked: lease)
+        }
+    }
+
+    /// Runs `service` with a graceful shutdown of its own, which a revocation or the application's shutdown triggers.
+    ///
+    /// Despite its name, `testGracefulShutdown` is the only public API that does just that. A nested `ServiceGroup`
+    /// would also trigger the shutdown when it is cancelled, so a service would finish its work after losing the lease.
+    private static func run(_ service: Elected, shuttingDownWhenRevoked lease: Lease) async throws {
+        let shutdown = Promise<Void>()
+        let request = lease.whenRevoked { shutdown.resolve(()) }
+        defer { request.cancel() }
+        try await withGracefulShutdownHandler {
+            try await testGracefulShutdown { trigger in
+                let forwarding = Task.detached {
+                    if await shutdown.valueUnlessCancelled() != nil { trigger.triggerGracefulShutdown() }
+                }
+                defer { forwarding.cancel() }
+                try await service.run()
+            }
+        } onGracefulShutdown: {
+            shutdown.resolve(())
         }
     }
 }

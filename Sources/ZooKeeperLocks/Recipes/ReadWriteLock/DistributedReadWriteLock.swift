@@ -238,7 +238,7 @@ extension Lease {
         guard case .failure(let failure) = result else { return }
         try checkHeld()
         // Another client may have deleted the writer's znode, even though no watch event has arrived yet.
-        if failure.code == .noNode { throw .lost(path, .nodeDeleted, token: fencingToken) }
+        if failure.code == .noNode { throw recordDeletedNode() }
         let reported =
             failure.code == .invalidArgument
             ? RequestFailure(

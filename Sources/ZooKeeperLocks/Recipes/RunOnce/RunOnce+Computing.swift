@@ -81,7 +81,7 @@ extension RunOnce {
                 switch (error.code, error.failedOperation) {
                 case (.noNode, 0):
                     try lease.checkHeld()
-                    throw .lost(lease.path, .nodeDeleted, token: lease.fencingToken)
+                    throw lease.recordDeletedNode()
                 case (.nodeExists, _), (.badVersion, _), (.noNode, _):
                     // An earlier attempt may have stored this result even though its response was lost.
                     let found = try await retrying(.whileHeld(lease)) { () async throws(ZooKeeperError) in

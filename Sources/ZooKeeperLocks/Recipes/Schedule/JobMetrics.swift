@@ -52,7 +52,7 @@ struct JobMetrics: Sendable {
         gauges.lastStart.record(Double(record.started) / 1000)
         guard let duration = record.duration else { return }
         gauges.lastDuration.record(Double(duration) / 1000)
-        gauges.lastFailed.record(record.outcome == .failed ? 1 : 0)
+        gauges.lastFailed.record(record.outcome == .failed && record.isCancelled != true ? 1 : 0)
         #endif
     }
 }

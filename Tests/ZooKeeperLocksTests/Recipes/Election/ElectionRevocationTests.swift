@@ -13,6 +13,7 @@ import ServiceLifecycle
     private struct Failure: Error {}
 
     private let lines = Recorder<String>()
+    private let requestTimes = Recorder<ContinuousClock.Instant>()
 
     private func withElection(
         gracePeriod: Duration?, _ body: (LeaderElection) async throws -> Void
@@ -29,6 +30,7 @@ import ServiceLifecycle
         await hasStarted.value()
         async let next = election.campaign()
         try await waitForChildren(of: election.path, election.client, count: 2)
+        requestTimes.append(.now)
         try await election.client.lock(election.path).revoke(reason: "moving")
         return try await next
     }
@@ -44,9 +46,8 @@ import ServiceLifecycle
                     throw Failure()
                 }
             }
-            let start = ContinuousClock.now
             let next = try await takeOver(election, after: hasStarted)
-            #expect(try #require(stopped.all.first) - start >= .milliseconds(200))
+            #expect(try #require(stopped.all.first) - requestTimes.all[0] >= .milliseconds(200))
             try await waitForChildren(of: election.path, election.client, count: 2)
             #expect(try await lines.line(containing: "is stopping its work").contains("moving"))
             candidate.cancel()
@@ -120,6 +121,34 @@ import ServiceLifecycle
             candidate.cancel()
             try await candidate.value
             await next.resign()
+        }
+    }
+
+    @Test func lostLeadershipCancelsTheServiceWithoutAGracefulShutdown() async throws {
+        try await withElection(gracePeriod: nil) { election in
+            let (starts, shutdowns) = (TestSupport.Counter(), TestSupport.Counter())
+            let elected = election.service {
+                Work {
+                    await withGracefulShutdownHandler {
+                        starts.add()
+                        try? await Task.sleep(for: .seconds(3600))
+                        // Leave time for a shutdown that the cancellation might trigger.
+                        for _ in 0..<100 { await Task.yield() }
+                    } onGracefulShutdown: {
+                        shutdowns.add()
+                    }
+                }
+            }
+            let group = ServiceGroup(services: [elected], logger: Logger(label: "test"))
+            let run = Task { try await group.run() }
+            for term in 1...4 {
+                try await waitUntil { starts.add(0) == term }
+                try await election.client.break(#require(try await election.client.queue(of: election.path).holder))
+            }
+            try await waitUntil { starts.add(0) == 5 }
+            #expect(shutdowns.add(0) == 0)
+            run.cancel()
+            _ = await run.result
         }
     }
 

@@ -27,7 +27,8 @@ extension ProcessTurns {
         }
         do throws(LockError) {
             let lease = try await wait(share, lockQueue, timeout, onPosition, file, line)
-            observed.ended(with: lease, isHandover: true)
+            // The first turn on a znode waits for the server even if the lock is free.
+            observed.ended(with: lease, isHandover: lease.fencingToken.turn != 1 || lease.contender.driver.hasWaited)
             return lease
         } catch {
             observed.ended(with: error, timeout: timeout)
