@@ -5,6 +5,7 @@ import matplotlib
 matplotlib.use("Agg")
 from matplotlib import pyplot  # noqa: E402 - the backend first: there is no display
 
+_LEGEND = {"ours": "this package", "floor-loop": "raw C baseline", "curator": "Curator"}
 
 def _curves(summary, group, size_of):
     """For each contender the sizes and the figures of one group's workloads."""
@@ -18,7 +19,6 @@ def _curves(summary, group, size_of):
                 curves.setdefault(contender, []).append((size, row))
     return {name: sorted(points, key=lambda point: point[0]) for name, points in curves.items()}
 
-
 def _size(group):
     def size(name):
         stem, _, number = name.rpartition("-")
@@ -26,21 +26,20 @@ def _size(group):
 
     return size
 
-
-def _draw(axes, curves, label, title, y_label):
+def _draw(axes, curves, label, title, y_label, divisor=1):
     for name, points in curves.items():
         sizes = [size for size, _ in points]
         emphasis = {"linewidth": 2.5, "color": "black"} if name == "ours" else {"linewidth": 1.3}
-        axes.plot(sizes, [row["median"] for _, row in points], marker="o", markersize=4, label={"ours": "this package", "floor-loop": "raw C (floor-loop)"}.get(name, name), **emphasis)
-    axes.set(xscale="log", yscale="log", xlabel=label, ylabel=y_label, title=title)
+        medians = [row["median"] / divisor for _, row in points]
+        axes.plot(sizes, medians, marker="o", markersize=4, label=_LEGEND.get(name, name), **emphasis)
+    axes.set(xscale="log", yscale="log", xlabel=f"{label} (log scale)", ylabel=f"{y_label} (log scale)", title=title)
     axes.xaxis.set_major_formatter("{x:,.0f}")
-    axes.yaxis.set_major_formatter("{x:,.0f}")
-    axes.set_yticks([step * 10**power for power in range(7) for step in (1, 2, 3, 5)])
+    axes.yaxis.set_major_formatter("{x:,.10g}")
+    axes.set_yticks([step * 10**power / divisor for power in range(7) for step in (1, 2, 3, 5)])
     axes.autoscale()
     axes.yaxis.set_minor_formatter("")
     axes.grid(True, which="both", alpha=0.25)
     axes.legend(fontsize=8)
-
 
 def draw(summary, stem):
     """Writes what there are figures for; returns the files."""
@@ -51,7 +50,8 @@ def draw(summary, stem):
     if queues:
         figure, all_axes = pyplot.subplots(1, len(queues), figsize=(6 * len(queues), 4.5), squeeze=False)
         for axes, (group, held, curves) in zip(all_axes[0], queues):
-            _draw(axes, curves, "contenders in the queue", f"Handover latency with {held}", "µs from release to grant")
+            title = f"Handover latency with {held}"
+            _draw(axes, curves, "waiters in the queue", title, "milliseconds from release to grant", divisor=1000)
         files.append(_save(figure, f"{stem}-latency-by-depth.png"))
     rates = _curves(summary, "W4", _size("W4"))
     # One size makes no curve.
@@ -60,7 +60,6 @@ def draw(summary, stem):
         _draw(axes, rates, "clients, each with a lock of its own, over one session", "Throughput", "acquire and release cycles per second")
         files.append(_save(figure, f"{stem}-throughput-by-clients.png"))
     return files
-
 
 def _save(figure, path):
     figure.tight_layout()
