@@ -170,7 +170,7 @@ if !isPortable {
         // The C client's declarations. Its library is loaded at run time.
         .systemLibrary(name: "CZooKeeper", providers: [.apt(["libzookeeper-mt-dev"])]),
         .systemLibrary(name: "CProcess"),
-        // Process management for `zklock` and for the tests' executables.
+        // Process management for the command-line tools and for the tests' executables.
         .target(name: "ProcessControl", dependencies: ["CProcess"], swiftSettings: settings),
         // The only target that uses NIO.
         .target(
@@ -195,8 +195,8 @@ if !isPortable {
         .executableTarget(
             name: "fair-queue",
             dependencies: [
-                "Locking", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
-                .argumentParser, .logging, .subprocess,
+                "Locking", "ProcessControl", "ToolArguments", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit",
+                "ZooKeeperFaultKit", .argumentParser, .logging, .subprocess,
             ],
             path: "examples/FairQueue",
             swiftSettings: settings

@@ -1,5 +1,6 @@
 import Glibc
 import Locking
+import ProcessControl
 import ZooKeeper
 
 /// A signal that interrupted the run.
@@ -23,19 +24,10 @@ struct Interruption: Sendable {
     ) async -> (result: R, interruption: Interruption?) {
         let caught = FirstInterruption()
         let task = Task { await body() }
-        let pipe = signalPipe
-        for number in signals {
-            Glibc.signal(number) { number in
-                // Only async-signal-safe calls are allowed here. The thread that reads the pipe does the rest.
-                var byte = UInt8(truncatingIfNeeded: number)
-                let before = errno
-                _ = write(signalPipe.writer, &byte, 1)
-                errno = before
-            }
-        }
+        for number in signals { SignalPipe.install(number) }
         // Use a thread, because Dispatch sources occasionally crash on Linux while they are being torn down.
         DetachedThread.start("interruption") {
-            wait(pipe.reader, endOfInput: endOfInput) { event in
+            wait(endOfInput: endOfInput) { event in
                 switch event {
                 case .signal(let number):
                     guard caught.record(Interruption(signal: number, instant: .now)) else {
@@ -75,16 +67,16 @@ struct Interruption: Sendable {
         case timedOut
     }
 
-    private static func wait(_ signals: Int32, endOfInput: Bool, _ handle: (WaitEvent) -> Void) {
-        var descriptors = [pollfd(fd: signals, events: Int16(POLLIN), revents: 0)]
+    private static func wait(endOfInput: Bool, _ handle: (WaitEvent) -> Void) {
+        var descriptors = [pollfd(fd: SignalPipe.reader, events: Int16(POLLIN), revents: 0)]
         if endOfInput { descriptors.append(pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)) }
         var milliseconds: Int32 = -1
         while true {
             let count = poll(&descriptors, nfds_t(descriptors.count), milliseconds)
             if count == 0 { handle(.timedOut) }
             guard count > 0 else { continue }
+            for number in SignalPipe.read() { handle(.signal(number)) }
             var byte: UInt8 = 0
-            if descriptors[0].revents != 0, read(signals, &byte, 1) == 1 { handle(.signal(Int32(byte))) }
             if descriptors.count == 2, descriptors[1].revents != 0, read(STDIN_FILENO, &byte, 1) == 0 {
                 descriptors.removeLast()
                 milliseconds = 2000
@@ -93,15 +85,3 @@ struct Interruption: Sendable {
         }
     }
 }
-
-/// The pipe to which the signal handler writes signal numbers. It is global because a handler cannot capture context.
-private let signalPipe: (reader: Int32, writer: Int32) = {
-    var descriptors: [Int32] = [-1, -1]
-    pipe(&descriptors)
-    for descriptor in descriptors {
-        _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-        // A handler that blocked would stall the thread that it interrupted.
-        _ = fcntl(descriptor, F_SETFL, O_NONBLOCK)
-    }
-    return (descriptors[0], descriptors[1])
-}()

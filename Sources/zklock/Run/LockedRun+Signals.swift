@@ -1,3 +1,4 @@
+import ProcessControl
 import Glibc
 import ZooKeeper
 import ZooKeeperLocks

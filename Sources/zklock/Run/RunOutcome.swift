@@ -1,3 +1,4 @@
+import ProcessControl
 import Glibc
 
 /// How zklock terminates after a run.

@@ -1,3 +1,7 @@
+import ZooKeeper
+import ZooKeeperFaultKit
+import ZooKeeperLocks
+
 /// Checks a run for FIFO order and mutual exclusion, using only the observed znodes, tokens and times.
 enum FairnessChecker {
     struct Verdict: Equatable, Sendable {
@@ -11,110 +15,46 @@ enum FairnessChecker {
 
     /// - Parameter events: The events, in any order.
     static func verdict(on events: [Event]) -> Verdict {
-        let events = events.sorted { $0.instant < $1.instant }
-        let holds = holds(in: events)
+        var checker = HistoryChecker()
+        checker.rules = [.fifo, .overlap, .tokenOrder]
+        let broken = checker.verdict(on: history(of: events)).violations.map(\.rule)
         return Verdict(
-            fifoViolations: fifoViolations(of: holds, among: contenders(in: events)),
-            overlaps: overlaps(of: holds),
-            tokensRising: zip(holds, holds.dropFirst()).allSatisfy { $0.place.token < $1.place.token }
-        )
+            fifoViolations: broken.count { $0 == .fifo }, overlaps: broken.count { $0 == .overlap },
+            tokensRising: !broken.contains(.tokenOrder))
     }
 
-    // MARK: Holds
-
-    struct Hold: Equatable {
-        var worker: Int
-        var place: Place
-        var start: ContinuousClock.Instant
-        /// When the hold ended, or `nil` if no end was observed.
-        var end: ContinuousClock.Instant?
-    }
-
-    /// Returns all holds, ordered by start time.
-    private static func holds(in events: [Event]) -> [Hold] {
-        var holds: [Hold] = []
-        /// The indices of the holds that have not ended. A correct run has at most one.
-        var open: [Int] = []
-        for event in events {
-            func end(where matches: (Hold) -> Bool) {
-                for index in open where matches(holds[index]) { holds[index].end = event.instant }
-                open.removeAll { holds[$0].end != nil }
+    /// Converts the events to a history in which each of a worker's places in the queue is a separate contender.
+    private static func history(of events: [Event]) -> LockHistory {
+        var history = LockHistory()
+        var waiting: [Int: LockHistory.Contender] = [:]
+        var holding: [Int: LockHistory.Contender] = [:]
+        var grantTimes: [LockHistory.Contender: ContinuousClock.Instant] = [:]
+        for event in events.sorted(by: { $0.instant < $1.instant }) {
+            func add(_ kind: LockHistory.Kind) { history.add(kind, at: event.instant) }
+            guard let place = event.place else {
+                if let contender = waiting.removeValue(forKey: event.worker) { add(.gaveUp(contender)) }
+                if let contender = holding.removeValue(forKey: event.worker) { add(.released(contender)) }
+                continue
             }
+            let contender = LockHistory.Contender("\(event.worker) \(place.token) \(place.node)")
+            let entered = LockHistory.Kind.entered(contender, node: NodePath(unchecked: place.node), czxid: place.token)
             switch event.kind {
             case .queued:
-                break
-            case .acquired(let place, _):
-                open.append(holds.count)
-                holds.append(Hold(worker: event.worker, place: place, start: event.instant))
-            case .released(let place, _), .lost(let place, _), .cancelled(let place, _), .crashed(let place, _, _):
-                end { $0.worker == event.worker && $0.place == place }
-            case .failed:
-                end { $0.worker == event.worker }
+                // A worker that queues again lost its previous place when its session expired.
+                let previous = waiting.updateValue(contender, forKey: event.worker)
+                if let previous, previous != contender { add(.gaveUp(previous)) }
+                add(entered)
+            case .acquired:
+                (waiting[event.worker], holding[event.worker]) = (nil, contender)
+                grantTimes[contender] = event.instant
+                add(entered)
+                add(.granted(contender, token: FencingToken(rawValue: place.token), validUntil: nil))
+            default:
+                // The checker ignores a hold that has no length, although it may lie inside another hold.
+                let hasLength = grantTimes[contender] != event.instant
+                history.add(.released(contender), at: event.instant + (hasLength ? .zero : .nanoseconds(1)))
             }
         }
-        return holds
-    }
-
-    private static func overlaps(of holds: [Hold]) -> Int {
-        var count = 0
-        var open: [Hold] = []
-        for hold in holds {
-            // A hold that ends at the instant when the next one begins does not overlap it.
-            open.removeAll { $0.end.map { $0 <= hold.start } ?? false }
-            count += open.count
-            open.append(hold)
-        }
-        return count
-    }
-
-    // MARK: Order
-
-    private struct Contender {
-        var worker: Int
-        var token: Int64
-        /// When the contender stopped waiting, or `nil` if that was never observed.
-        var left: ContinuousClock.Instant?
-    }
-
-    private static func contenders(in events: [Event]) -> [Contender] {
-        var contenders: [Place: Contender] = [:]
-        /// The place of each waiting worker.
-        var waiting: [Int: Place] = [:]
-        for event in events {
-            switch event.kind {
-            case .queued(let place, _):
-                // A worker that queues again lost its previous place when its session expired. The time of the expiry
-                // is unknown, so that place cannot count as overtaken.
-                if let previous = waiting[event.worker] { contenders[previous] = nil }
-                waiting[event.worker] = place
-                contenders[place] = Contender(worker: event.worker, token: place.token)
-            case .acquired(let place, _):
-                waiting[event.worker] = nil
-                if contenders[place]?.left == nil {
-                    contenders[place] = Contender(worker: event.worker, token: place.token, left: event.instant)
-                }
-            case .failed:
-                if let place = waiting.removeValue(forKey: event.worker) { contenders[place] = nil }
-            case .released, .lost, .cancelled, .crashed:
-                break
-            }
-        }
-        return contenders.values.sorted { $0.token < $1.token }
-    }
-
-    private static func fifoViolations(of holds: [Hold], among contenders: [Contender]) -> Int {
-        var count = 0
-        var contenders = contenders[...]
-        /// When the last contender with a smaller token stopped waiting.
-        var lastLeft: ContinuousClock.Instant?
-        var earlierIsStillWaiting = false
-        for hold in holds.sorted(by: { $0.place.token < $1.place.token }) {
-            while let next = contenders.first, next.token < hold.place.token {
-                contenders = contenders.dropFirst()
-                if let left = next.left { lastLeft = max(lastLeft ?? left, left) } else { earlierIsStillWaiting = true }
-            }
-            if earlierIsStillWaiting || lastLeft.map({ $0 > hold.start }) == true { count += 1 }
-        }
-        return count
+        return history
     }
 }
