@@ -107,7 +107,8 @@ extension CClientTransport {
         let count = addresses.count
         guard count > 0 else { return [] }
         func host(_ address: String) -> String { HostResolver.split(address).host }
-        // Choose an odd length at which the pattern continues when the list wraps around.
+        // The length is odd, so that the C client reaches the last entry. It also ensures that the addresses keep
+        // their intended order when the C client wraps around from the last entry to the first.
         var length = count == 1 ? 1 : count == 2 ? 7 : count % 2 == 0 ? 3 * count - 1 : 3 * count
         let hosts = Set(addresses.map(host))
         if length == previous.count, previous.addresses.allSatisfy({ hosts.contains(host($0)) }) { length += 2 * count }

@@ -32,9 +32,10 @@ struct Outbox {
 
     /// Flushes the socket, either immediately or together with the rest of this thread's outbox.
     ///
-    /// Do not call this under the transport's lock, because the server may preempt this thread, and other threads would
-    /// have to wait for the lock. The C client may therefore have closed the socket already. In that case the call does
-    /// nothing or, if the descriptor number was reused, flushes another socket early.
+    /// Do not call this under the transport's lock. Sending can wake a server on the same machine, which may then take
+    /// this thread's CPU while other threads wait for the lock. Without the lock, the C client may have closed the
+    /// socket already. In that case the call does nothing or, if the descriptor number was reused, flushes another
+    /// socket early.
     static func send(_ socket: Int32) {
         guard let current else { return flush(socket) }
         if !current.pointee.sockets.contains(socket) { current.pointee.sockets.append(socket) }

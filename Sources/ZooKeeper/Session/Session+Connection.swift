@@ -45,7 +45,10 @@ extension Session {
         case .authenticationFailed: end(.authenticationFailed)
         case .readOnly: end(.notZooKeeper)
         case .other(let state):
-            logger.report(.warning, "unknown session state", metadata: ["zookeeper.state": "\(state)"])
+            logger.report(
+                .warning,
+                "ignoring a session state that this library does not know; check whether it supports this C client",
+                metadata: ["zookeeper.state": "\(state)"])
         }
     }
 }

@@ -15,8 +15,8 @@ extension Session {
         guard let completion else { return }
         let failure = details.failure(error)
         guard error.mayBeLocalSession else { return completion(.failure(failure)) }
-        // Outside a transaction, a follower reports the real reason. It checks the session before the path, and the
-        // parent of this path does not exist, so nothing is created.
+        // In a transaction, a follower rejects a local session with the same code as an expired one. For a single
+        // create, the codes differ. The parent of this path does not exist, so nothing is created.
         let path = NodePath(unchecked: "/missing-\(UInt64.random(in: 0 ... .max))/probe")
         submit(.create(path, data: [], mode: .ephemeral, acl: [.open]), deadline: details.deadline.instant) { result in
             guard case .failure(let cause) = result, cause.code == .ephemeralOnLocalSession else {

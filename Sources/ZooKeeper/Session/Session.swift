@@ -1,4 +1,4 @@
-package import Locking
+import Locking
 import Logging
 
 /// One ZooKeeper session, with its pending requests, its watches and its connection state.
@@ -85,7 +85,7 @@ package final class Session: Sendable {
     let prefixLength: Int
     package let localHandoff = LocalHandoff()
     /// State that the recipes keep for this session. It must not retain the session.
-    package let attachment = Locked<(any AnyObject & Sendable)?>(nil)
+    package let attachments = Attachments()
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateConnectionEvent = Latch()
     /// Resolved when the C handle is closed.

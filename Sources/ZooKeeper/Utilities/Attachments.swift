@@ -10,7 +10,8 @@ package final class Attachments: Sendable {
     /// Returns the value of the given type, and creates it with `make` on first use. `make` runs under a mutex.
     package func value<Value: AnyObject & Sendable>(of type: Value.Type, _ make: () -> Value) -> Value {
         values.withLock { values in
-            for case let value as Value in values { return value }
+            // Comparing the classes is much cheaper than a dynamic cast, and this runs for every acquire.
+            for value in values where Swift.type(of: value) == type { return unsafeDowncast(value, to: type) }
             let value = make()
             values.append(value)
             return value

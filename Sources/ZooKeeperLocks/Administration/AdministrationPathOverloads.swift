@@ -3,10 +3,10 @@ public import ZooKeeper
 // See `ZooKeeperClient+StringPaths.swift` for why these overloads are disfavoured and hidden from DocC.
 
 extension ZooKeeperClient {
-    /// Calls `locks(beneath:)` with the path given as a string.
+    /// Calls `locks(under:)` with the path given as a string.
     @_disfavoredOverload @_documentation(visibility: internal)
-    public func locks(beneath root: String) async throws(ZooKeeperError) -> [LockSummary] {
-        try await locks(beneath: NodePath(root))
+    public func locks(under root: String) async throws(ZooKeeperError) -> [LockSummary] {
+        try await locks(under: NodePath(root))
     }
 
     /// Calls `queue(of:)` with the path given as a string.

@@ -21,7 +21,7 @@ final class EnclosingLoss: Sendable {
     init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?) {
         resources = bodies.compactMap { enclosing -> (any HeldResource)? in
             guard enclosing.awaitsCurrentTask else { return nil }
-            guard let lease = enclosing.body.lease else { return enclosing.body.holder as? ClaimedBatch }
+            guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }
         if resources.isEmpty { return nil }

@@ -41,7 +41,8 @@ extension ShutdownExemption {
             let lease = enclosing.body.lease
             // An elected service receives the shutdown itself, so its waits end like those of any other service.
             if lease?.contender.configuration.bodyIsService == true { continue }
-            let held = lease?.contender.driver.paths ?? (enclosing.body.holder as? ClaimedBatch).map { [$0.path] } ?? []
+            let held =
+                lease?.contender.driver.paths ?? (enclosing.body.holder as? any BodyRunner).map { [$0.path] } ?? []
             // An unstructured task that requests the lock of the body that started it is the next holder, not part of
             // the current one. If it were exempt, a chain of such tasks could delay the shutdown indefinitely.
             guard enclosing.awaitsCurrentTask || !held.contains(where: paths.contains) else {

@@ -7,7 +7,7 @@ extension ZooKeeperClient {
     @_disfavoredOverload @_documentation(visibility: internal)
     public func batchClaim(_ path: NodePath, options: BatchClaim.Options = .init()) throws(ZooKeeperError) -> BatchClaim
     {
-        try batchClaim(path.string, options: options)
+        try BatchClaim(path, client: self, options: options)
     }
 
     /// Calls `election(_:options:)` with the path given as a `NodePath`.
@@ -15,13 +15,13 @@ extension ZooKeeperClient {
     public func election(_ path: NodePath, options: LeaderElection.Options = .init()) throws(ZooKeeperError)
         -> LeaderElection
     {
-        try election(path.string, options: options)
+        try LeaderElection(path, client: self, options: options)
     }
 
     /// Calls `keyedLock(_:options:)` with the path given as a `NodePath`.
     @_disfavoredOverload @_documentation(visibility: internal)
     public func keyedLock(_ path: NodePath, options: KeyedLock.Options = .init()) throws(ZooKeeperError) -> KeyedLock {
-        try keyedLock(path.string, options: options)
+        try KeyedLock(path, client: self, options: options)
     }
 
     /// Calls `lock(_:options:)` with the path given as a `NodePath`.
@@ -29,14 +29,14 @@ extension ZooKeeperClient {
     public func lock(_ path: NodePath, options: DistributedLock.Options = .init()) throws(ZooKeeperError)
         -> DistributedLock
     {
-        try lock(path.string, options: options)
+        try DistributedLock(path, client: self, options: options)
     }
 
     /// Calls `multiLock(_:options:)` with the paths given as `NodePath` values.
     @_disfavoredOverload @_documentation(visibility: internal)
     public func multiLock(_ paths: [NodePath], options: MultiLock.Options = .init()) throws(ZooKeeperError) -> MultiLock
     {
-        try multiLock(paths.map(\.string), options: options)
+        try MultiLock(paths, client: self, options: options)
     }
 
     /// Calls `readWriteLock(_:options:)` with the path given as a `NodePath`.
@@ -44,13 +44,13 @@ extension ZooKeeperClient {
     public func readWriteLock(_ path: NodePath, options: DistributedReadWriteLock.Options = .init())
         throws(ZooKeeperError) -> DistributedReadWriteLock
     {
-        try readWriteLock(path.string, options: options)
+        try DistributedReadWriteLock(path, client: self, options: options)
     }
 
     /// Calls `runOnce(_:options:)` with the path given as a `NodePath`.
     @_disfavoredOverload @_documentation(visibility: internal)
     public func runOnce(_ path: NodePath, options: RunOnce.Options = .init()) throws(ZooKeeperError) -> RunOnce {
-        try runOnce(path.string, options: options)
+        try RunOnce(path, client: self, options: options)
     }
 
     /// Calls `semaphore(_:permits:options:)` with the path given as a `NodePath`.
@@ -58,7 +58,7 @@ extension ZooKeeperClient {
     public func semaphore(_ path: NodePath, permits: Int, options: DistributedSemaphore.Options = .init())
         throws(ZooKeeperError) -> DistributedSemaphore
     {
-        try semaphore(path.string, permits: permits, options: options)
+        try DistributedSemaphore(path, permits: permits, client: self, options: options)
     }
 
     /// Calls `stripedLock(_:stripes:options:)` with the path given as a `NodePath`.
@@ -66,7 +66,7 @@ extension ZooKeeperClient {
     public func stripedLock(_ path: NodePath, stripes: Int, options: StripedLock.Options = .init())
         throws(ZooKeeperError) -> StripedLock
     {
-        try stripedLock(path.string, stripes: stripes, options: options)
+        try StripedLock(path, stripes: stripes, client: self, options: options)
     }
 }
 

@@ -77,7 +77,7 @@ struct ListCommand: AsyncParsableCommand {
         if queue.entries.isEmpty || onlyJobs {
             let progress = ProgressLine()
             defer { progress.clear() }
-            search = try await client.searchLocks(beneath: path) { [path] count in
+            search = try await client.searchLocks(under: path) { [path] count in
                 progress.update("\(path): \(count) znodes scanned")
             }
         } else if queue.others.contains(where: QueueSnapshot.jobNodeNames.contains) {

@@ -76,7 +76,7 @@ import ZooKeeperLocks
         try await SharedServer.withClient { client in
             let queue = try await client.queue(of: NodePath("/nothing"))
             #expect(queue == QueueSnapshot(path: try NodePath("/nothing")))
-            let locks = try await client.locks(beneath: NodePath("/nothing"))
+            let locks = try await client.locks(under: NodePath("/nothing"))
             #expect(locks == [])
         }
     }
@@ -128,11 +128,11 @@ import ZooKeeperLocks
             let waiter = Task { try await client.lock("/shop/orders").acquire() }
             var changes = client.queueChanges(of: orders.path).makeAsyncIterator()
             while try await changes.next()?.entries.count != 2 {}
-            let locks = try await client.locks(beneath: NodePath("/shop"))
+            let locks = try await client.locks(under: NodePath("/shop"))
             #expect(locks.map(\.path) == [orders.path, stock.path])
             #expect(locks.map(\.waiting) == [1, 0])
             #expect(locks.map(\.holder.node) == [orders.node, stock.node])
-            let all = try await client.locks(beneath: .root)
+            let all = try await client.locks(under: .root)
             #expect(all == locks)
             await orders.release()
             await stock.release()

@@ -50,9 +50,9 @@ import ZooKeeperLocks
                     let script = #"until [ -e "$1/go" ]; do sleep 0.02; done; "$0" run "$2" -- true"#
                     let inner = ["--", "sh", "-c", script, zklock.path, directory]
                     async let reader = zklock.run(["run", "--shared", "--label", "reader", plain] + inner + [odd])
-                    try await poll { try await client.locks(beneath: .root).count == 1 }
+                    try await poll { try await client.locks(under: .root).count == 1 }
                     async let victim = zklock.run(["run", "--label", "red\u{1B}[31m", odd] + inner + [plain])
-                    try await poll { try await client.locks(beneath: .root).count == 2 }
+                    try await poll { try await client.locks(under: .root).count == 2 }
                     try Data().write(to: URL(filePath: directory + "/go"))
 
                     try await poll { try await !client.deadlocks(under: "/locks").deadlocks.isEmpty }
@@ -77,7 +77,7 @@ import ZooKeeperLocks
                         let arguments = ["nested", configuration.servers, "-", "30000", "\(key)", "\((key + 1) % 3)"]
                         group.addTask { try await worker.run(arguments).output }
                     }
-                    try await poll { try await client.locks(beneath: .root).count == 3 }
+                    try await poll { try await client.locks(under: .root).count == 3 }
                     try await client.create(try NodePath("/go"))
                     let text = try await breakCycle(of: 3, try Zklock(configuration), client)
                     for key in 0..<3 { #expect(text.contains("(key: user:\(key))") && text.contains("worker-\(key)")) }

@@ -244,7 +244,7 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func nestedRunIsRejectedWhileThePreviousSinglePermitApplies() async throws {
+    @Test func nestedRunIsRejectedUntilThePermitCountIsRaisedFromOne() async throws {
         try await SharedServer.withRoot { configuration in
             let run = "\"$ZKLOCK\" run --timeout 30s --permits 3 --replacing 1 /x --"
             let script = """

@@ -2,7 +2,7 @@ import ZooKeeper
 
 @testable import ZooKeeperLocks
 
-/// The counterparts of `QueueDriver`, `GroupCommitDriver` and `KeyPaths`.
+/// The counterparts of `QueueDriver`, `GroupCommitDriver` and `KeyPaths`. `QueueAccess` makes their choices.
 extension GroupWorld {
     mutating func post(_ event: QueueMachine.Event, to id: Int) {
         guard !clients[contenders[id].client].hasCrashed else { return }
@@ -15,17 +15,22 @@ extension GroupWorld {
         switch action {
         case .create(let prefix):
             if isKey, !contenders[id].hasJoined { clients[client].keys.join(path) }
-            (contenders[id].hasJoined, contenders[id].lastSequence) = (isKey, nil)
-            if machine.expectsEmptyQueue {
-                return submit(.enter(prefix: prefix, record: [], acl: [.open], createsPath: isKey), for: id)
-            }
+            (contenders[id].hasJoined, contenders[id].usedExtraSequenceNumber) = (isKey, false)
+            let access = QueueAccess.entry(of: machine)
+            let kind = QueueWrite.Kind.enter(prefix: prefix, record: [], acl: [.open], createsPath: access.createsPath)
+            guard case .direct(let createsPathAhead) = access else { return submit(kind, for: id) }
             send(clients[client].writes.flush(path), in: client)
-            if isKey {
+            if createsPathAhead {
                 let request = Request.create(path, data: ParentData.empty, mode: .container, acl: [.open])
                 clients[client].requests.append((request, .ignored))
             }
-        case .delete(let name, _) where machine.isReleasingWithoutContention:
-            return submit(.leave(name: name), for: id)
+            let member = Member(write: QueueWrite(path: path, kind: kind), context: id)
+            return clients[client].requests.append((member.write.request, .direct(member)))
+        case .delete(let name, _):
+            let exit = QueueAccess.exit(
+                of: machine, deleting: name, usedExtraSequenceNumber: contenders[id].usedExtraSequenceNumber)
+            contenders[id].emptiesThrough = exit.emptiesThrough.map { (name, $0) }
+            if exit.isGrouped { return submit(.leave(name: name), for: id) }
         case .yield(let own):
             for other in contenders.indices
             where contenders[other].client == client && contenders[other].machine.awaited == own.name {
@@ -83,6 +88,9 @@ extension GroupWorld {
         case .response(.contender(let id, .createParents(let step)), .failure(let failure))
         where failure.code == .nodeExists:
             post(.parentsCreated(step: step, .success(())), to: id)
+        case .response(.contender(let id, .delete(let name, _)), let result):
+            deleted(name, of: id, result.map { _ in })
+        case .response(.direct(let member), let result): complete(member, member.write.outcome(of: result))
         case .response(.contender(let id, let request), let result):
             post(request.event(result.map { .init($0, in: Int64(client + 1)) }), to: id)
         case .response(.ungrouped(let member), let result):
@@ -118,30 +126,32 @@ extension GroupWorld {
         switch member.write.kind {
         case .enter(let prefix, _, _, let createsPath):
             var isFirst = false
-            switch result {
-            case .success where createsPath:
+            switch QueueAccess.finding(in: result, createsPath: createsPath, contenders[id].machine.policy) {
+            case .createdPath:
                 isFirst = true
                 clients[client].keys.recordPathCreated(path)
-            case .success(let outcome):
-                guard let numbers = outcome.sequenceNumbers else { break }
-                contenders[id].lastSequence = numbers.upperBound
+            case .contendedKey: clients[client].keys.recordContention(path)
+            case .sequenceNumbers(let numbers):
+                contenders[id].usedExtraSequenceNumber = numbers.count > 1
                 isFirst =
                     clients[client].fastPaths[path]?.recordCreate(
                         sequence: numbers.lowerBound, through: numbers.upperBound) ?? false
                 if isFirst { fastPathGrants += 1 }
-            case .failure(let failure): if failure.code == .nodeExists { clients[client].keys.recordContention(path) }
+            case .nothing: break
             }
             post(
                 QueueMachine.QueueRequest.create(prefix: prefix).event(result.map(\.response), isFirst: isFirst), to: id
             )
-        case .leave(let name):
-            if case .success = result, contenders[id].machine.firstNode?.string == name,
-                let last = contenders[id].lastSequence
-            {
-                clients[client].fastPaths[path]?.recordDelete(sequence: last)
-            }
-            post(.deleted(name: name, result.map { _ in }), to: id)
+        case .leave(let name): deleted(name, of: id, result.map { _ in })
         case .deletePath: break
         }
+    }
+
+    private mutating func deleted(_ name: String, of id: Int, _ result: Result<Void, RequestFailure>) {
+        let contender = contenders[id]
+        if case .success = result, let (node, last) = contender.emptiesThrough, node == name {
+            clients[contender.client].fastPaths[contender.path]?.recordDelete(sequence: last)
+        }
+        post(.deleted(name: name, result), to: id)
     }
 }

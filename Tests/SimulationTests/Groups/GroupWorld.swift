@@ -16,6 +16,8 @@ struct GroupWorld {
         case contender(Int, QueueMachine.QueueRequest)
         case group([Member])
         case ungrouped(Member)
+        /// A write that bypasses group commit.
+        case direct(Member)
         case inspection(NodePath)
         case cleanup(NodePath)
         case ignored
@@ -49,7 +51,9 @@ struct GroupWorld {
         var machine: QueueMachine
         var hasJoined = false
         var own: QueueMachine.OwnNode?
-        var lastSequence: Int32?
+        var usedExtraSequenceNumber = false
+        /// The znode that is being deleted, and the sequence number for the fast path.
+        var emptiesThrough: (name: String, sequence: Int32)?
     }
 
     static let keyedParent = NodePath(unchecked: "/keys")

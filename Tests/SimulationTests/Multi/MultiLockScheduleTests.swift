@@ -9,11 +9,11 @@ extension SimulationTests {
     @Suite(.serialized) struct MultiLockScheduleTests {
         /// Selects the faults to inject.
         enum FaultProfile: String, CaseIterable, Sendable {
-            case calm, network, expiry, hands, storm
+            case calm, network, expiry, interference, storm
             /// A few contenders acquire their locks repeatedly.
             case alone
             /// Contender znodes are readable only by the client that created them.
-            case secretive
+            case unreadable
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
                 var random = SplitMix(seed: seed ^ 0xB0B)
@@ -26,10 +26,10 @@ extension SimulationTests {
                 setting.lag = 1 + random.below(5)
                 setting.cancellations = random.below(4)
                 setting.tryLockPercent = random.chance(20) ? 50 : 0
-                setting.isPrivate = self == .secretive
-                if [.network, .storm, .secretive].contains(self) { setting.breaks = 1 + random.below(8) }
+                setting.isPrivate = self == .unreadable
+                if [.network, .storm, .unreadable].contains(self) { setting.breaks = 1 + random.below(8) }
                 if self == .expiry || self == .storm { setting.expiries = 1 + random.below(4) }
-                if self == .hands || self == .storm {
+                if self == .interference || self == .storm {
                     setting.deletions = 1 + random.below(4)
                     setting.pathRemovals = random.below(3)
                 }

@@ -65,7 +65,7 @@ extension MultiWorld {
         var places: [MultiRequest.Position?] = []
         switch (question, actors[actor].machine) {
         case (.operation(nil, .ofMachine(.delete(let name, _))), .queue(let machine))
-        where machine.firstNode?.string == name:
+        where QueueAccess.exit(of: machine, deleting: name).emptiesThrough != nil:
             places = [MultiRequest.Position(name, of: 0, paths, isGroup: false)]
         case (.ofGroup(.removeAll(let nodes, _)), _):
             places = nodes.filter { first.contains($0.queue) }

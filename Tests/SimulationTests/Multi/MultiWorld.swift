@@ -56,7 +56,7 @@ struct MultiWorld {
     }
 
     /// A caller that acquires the same locks in every round.
-    struct Contestant {
+    struct Contender {
         var client: Int
         var paths: [NodePath]
         var rounds: Int
@@ -78,7 +78,7 @@ struct MultiWorld {
     var zxid: Int64 = 0
     var servers: [MultiServer]
     var clients: [MultiClient]
-    var contestants: [Contestant] = []
+    var contenders: [Contender] = []
     var actors: [MultiAttempt] = []
     var inbox: [(actor: Int, post: MultiEvent, entry: Int?)] = []
     var isBusy = false
@@ -109,10 +109,10 @@ struct MultiWorld {
         lastConnection = setting.clients
         for number in 0..<setting.groups + setting.singles {
             let isGroup = number < setting.groups
-            var contestant = Contestant(client: random.below(setting.clients), paths: [], rounds: setting.rounds)
-            contestant.paths = isGroup ? randomPaths() : [paths[random.below(paths.count)]]
-            contestant.onlyIfAvailable = isGroup && random.chance(setting.tryLockPercent)
-            contestants.append(contestant)
+            var contender = Contender(client: random.below(setting.clients), paths: [], rounds: setting.rounds)
+            contender.paths = isGroup ? randomPaths() : [paths[random.below(paths.count)]]
+            contender.onlyIfAvailable = isGroup && random.chance(setting.tryLockPercent)
+            contenders.append(contender)
         }
         // Create about half of the lock paths in advance. Contenders must create the others.
         for path in paths where random.chance(50) {
@@ -147,20 +147,20 @@ struct MultiWorld {
         guard violation == nil else { return }
         let unfinished = unfinished
         if !unfinished.isEmpty { return report(.deadlock, unfinished) }
-        let nodes = contenders
+        let nodes = contenderNodes
         if !nodes.isEmpty { report(.leftover, "znodes left behind: \(nodes)") }
     }
 
     /// All contender znodes in the leader's tree.
-    var contenders: [NodePath] {
+    var contenderNodes: [NodePath] {
         tree.nodes.keys.filter { ContenderName(String($0.name)) != nil }.sorted { $0.string < $1.string }
     }
 
     private var unfinished: String {
-        contestants.indices.filter { !contestants[$0].actors.isEmpty || contestants[$0].rounds > 0 }
+        contenders.indices.filter { !contenders[$0].actors.isEmpty || contenders[$0].rounds > 0 }
             .map { number in
-                let attempts = contestants[number].actors.map { "\(actors[$0].title) in \(actors[$0].phase)" }
-                return "c\(number), which wants \(contestants[number].paths): \(attempts)"
+                let attempts = contenders[number].actors.map { "\(actors[$0].title) in \(actors[$0].phase)" }
+                return "c\(number), which wants \(contenders[number].paths): \(attempts)"
             }.joined(separator: "; ")
     }
 
@@ -177,9 +177,9 @@ struct MultiWorld {
 
     private var steps: [Step] {
         var steps: [Step] = []
-        for (number, contestant) in contestants.enumerated() {
-            if contestant.actors.isEmpty, contestant.rounds > 0 { steps.append(.enter(number)) }
-            if contestant.isInBody { steps.append(.endBody(number)) }
+        for (number, contender) in contenders.enumerated() {
+            if contender.actors.isEmpty, contender.rounds > 0 { steps.append(.enter(number)) }
+            if contender.isInBody { steps.append(.endBody(number)) }
         }
         for (number, actor) in actors.enumerated() where !actor.hasEnded {
             for (index, pause) in actor.pauses.enumerated() {
@@ -210,12 +210,12 @@ struct MultiWorld {
             if !client.leaseIsValid, !client.isExpired, mayWrite { steps.append(.expire(number)) }
         }
         if budget.cancellations > 0 {
-            for (number, contestant) in contestants.enumerated()
-            where !contestant.actors.isEmpty && !contestant.isInBody && !contestant.isLeaving {
+            for (number, contender) in contenders.enumerated()
+            where !contender.actors.isEmpty && !contender.isInBody && !contender.isLeaving {
                 steps.append(.giveUp(number))
             }
         }
-        if budget.deletions > 0, mayWrite { steps += contenders.map { .delete($0) } }
+        if budget.deletions > 0, mayWrite { steps += contenderNodes.map { .delete($0) } }
         if budget.pathRemovals > 0, mayWrite {
             steps += paths.filter { tree.nodes[$0]?.children.isEmpty == true }.map { .reap($0) }
         }

@@ -11,7 +11,7 @@ enum Profile: String, CaseIterable, Sendable {
     /// Several contenders share a session.
     case shared
     /// An external client deletes or overwrites contender znodes and removes the lock path.
-    case hands
+    case interference
     /// Sequence numbers start below zero and pass through it.
     case wrap
     /// Clients treat their sessions as expired while the sessions are still alive.
@@ -24,7 +24,7 @@ enum Profile: String, CaseIterable, Sendable {
     /// between.
     case alone
     /// Some or all clients create contender znodes that other clients cannot read.
-    case secretive
+    case unreadable
 
     func setting(seed: UInt64) -> Setting {
         var random = SplitMix(seed: seed ^ 0x5EED)
@@ -66,7 +66,7 @@ enum Profile: String, CaseIterable, Sendable {
             setting.clients = 1 + random.below(3)
             setting.breaks = 3000
             setting.freezes = 8000
-        case .hands:
+        case .interference:
             setting.deletions = 600
             setting.externalWrites = 600
             setting.pathRemovals = 500
@@ -86,7 +86,7 @@ enum Profile: String, CaseIterable, Sendable {
                 setting.recipe = .semaphore(permits: permits, most: permits)
             }
             setting.addFaults(&random)
-        case .secretive:
+        case .unreadable:
             setting.privateClients = random.chance(50) ? setting.clients : 1 + random.below(setting.clients)
             if random.chance(30) { setting.recipe = .readWrite(writers: 20 + random.below(60), downgrades: 40) }
             if random.chance(30) { setting.recipe = .semaphore(permits: 1 + random.below(3), most: 1) }

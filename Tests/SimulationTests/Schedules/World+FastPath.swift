@@ -8,17 +8,17 @@ extension World {
     /// Records the response to a create request. Returns whether the new znode is known to be first in the queue.
     mutating func recordCreate(_ client: Int, _ contender: Int, _ answer: Result<QueueResponse, RequestFailure>) -> Bool
     {
-        guard !contenders[contender].machine.policy.isSemaphore, case .success(.created(let own)) = answer,
-            let number = SequenceNumber(ofName: own.name)?.rawValue
+        let outcome = answer.map { QueueWrite.Outcome(response: $0) }
+        guard
+            case .sequenceNumbers(let numbers) = QueueAccess.finding(in: outcome, contenders[contender].machine.policy)
         else { return false }
-        return clients[client].fastPath.recordCreate(sequence: number, through: number)
+        return clients[client].fastPath.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound)
     }
 
     /// Records that a znode is about to be deleted. Returns its sequence number if it was first in the queue.
     mutating func recordDeleteSent(_ client: Int, _ contender: Int, _ operation: QueueOperation) -> Int32? {
         guard case .ofMachine(.delete(let name, _)) = operation,
-            contenders[contender].machine.firstNode?.string == name,
-            let last = SequenceNumber(ofName: name)?.rawValue
+            let last = QueueAccess.exit(of: contenders[contender].machine, deleting: name).emptiesThrough
         else { return nil }
         clients[client].fastPath.recordDeleteSent(sequence: last)
         return last

@@ -34,7 +34,7 @@ struct SmallClient {
 }
 
 /// A simulated contender: the production state machine plus the state of its driver and its caller.
-struct SmallContestant {
+struct SmallContender {
     var machine: QueueMachine
     var client: Int
     var entry: UInt8 = 0

@@ -26,8 +26,8 @@ extension SmallWorld {
     }
 
     func observers(of number: Int) -> [Int] {
-        contestants.indices.filter {
-            contestants[$0].client == number && contestants[$0].hasEntered && !contestants[$0].hasEnded
+        contenders.indices.filter {
+            contenders[$0].client == number && contenders[$0].hasEntered && !contenders[$0].hasEnded
         }
     }
 
@@ -36,7 +36,7 @@ extension SmallWorld {
         if case .watchParent = clientRequest.operation { return }
         let failure = RequestFailure(
             code, outcomeIsUnknown: isSent && clientRequest.operation.isWrite, wasNeverSent: !isSent)
-        guard contestants[Int(clientRequest.contender)].entry == clientRequest.entry else { return }
+        guard contenders[Int(clientRequest.contender)].entry == clientRequest.entry else { return }
         post(Int(clientRequest.contender), clientRequest.operation.event(.failure(failure)))
     }
 
@@ -72,10 +72,10 @@ extension SmallWorld {
     private mutating func endSession(_ number: Int) {
         note("client \(number) learns that its session has expired")
         let old = clients[number]
-        let entries = contestants.map(\.entry)
+        let entries = contenders.map(\.entry)
         catchUp(number)
         clients[number] = SmallClient(session: old.session + 8, fastPath: fastPathRules.map { UncontendedFastPath($0) })
-        for contender in observers(of: number) where contestants[contender].entry == entries[contender] {
+        for contender in observers(of: number) where contenders[contender].entry == entries[contender] {
             post(contender, .sessionEnded(.sessionExpired))
         }
         // Contenders that have re-entered have a new entry number by now, so they ignore these failures.
@@ -84,7 +84,7 @@ extension SmallWorld {
 
     mutating func expireLease(_ number: Int) {
         clients[number].leaseIsValid = false
-        for contender in observers(of: number) where contestants[contender].isInBody && !contestants[contender].isLost {
+        for contender in observers(of: number) where contenders[contender].isInBody && !contenders[contender].isLost {
             post(contender, .leaseEnded(.leaseExpired))
         }
     }
@@ -98,7 +98,7 @@ extension SmallWorld {
             }
             let isFirst = updateFastPath(number, clientRequest, result)
             let answer = result.mapError { RequestFailure($0.code) }
-            if contestants[Int(clientRequest.contender)].entry == clientRequest.entry {
+            if contenders[Int(clientRequest.contender)].entry == clientRequest.entry {
                 post(Int(clientRequest.contender), clientRequest.operation.event(answer, isFirst: isFirst))
             }
             completeSharedWatches(of: clientRequest.operation, answer, number)
@@ -116,7 +116,7 @@ extension SmallWorld {
             }
         }
         for watcher in fired
-        where contestants[Int(watcher.clientRequest.contender)].entry == watcher.clientRequest.entry {
+        where contenders[Int(watcher.clientRequest.contender)].entry == watcher.clientRequest.entry {
             guard let event = watcher.clientRequest.operation.event(kind) else { continue }
             post(Int(watcher.clientRequest.contender), event)
         }
@@ -125,29 +125,29 @@ extension SmallWorld {
     // MARK: Contenders
 
     mutating func enter(_ number: Int) {
-        contestants[number].hasEntered = true
-        contestants[number].entry += 1
-        contestants[number].own = nil
-        contestants[number].unconfirmedWatches = []
-        let uuid = Name.uuid(number, contestants[number].entry)
-        let isConnected = clients[contestants[number].client].isConnected
-        let isVacant = clients[contestants[number].client].fastPath?.useIfAvailable() ?? false
+        contenders[number].hasEntered = true
+        contenders[number].entry += 1
+        contenders[number].own = nil
+        contenders[number].unconfirmedWatches = []
+        let uuid = Name.uuid(number, contenders[number].entry)
+        let isConnected = clients[contenders[number].client].isConnected
+        let isVacant = clients[contenders[number].client].fastPath?.useIfAvailable() ?? false
         post(number, .enter(uuid: uuid, isConnected: isConnected, expectsEmptyQueue: isVacant))
     }
 
     mutating func endBody(_ number: Int) {
-        contestants[number].isInBody = false
-        contestants[number].hasEndedBody = true
+        contenders[number].isInBody = false
+        contenders[number].hasEndedBody = true
         post(number, .release)
     }
 
     mutating func post(_ number: Int, _ event: QueueMachine.Event?) {
         guard let event else { return }
         note("c\(number) <- \(event)")
-        let isValid = clients[contestants[number].client].leaseIsValid
-        let skipsListing = contestants[number].machine.expectsEmptyQueue
+        let isValid = clients[contenders[number].client].leaseIsValid
+        let skipsListing = contenders[number].machine.expectsEmptyQueue
         var joined: [QueueMachine.Event?] = []
-        for action in contestants[number].machine.handle(event, leaseIsValid: isValid) {
+        for action in contenders[number].machine.handle(event, leaseIsValid: isValid) {
             if skipsListing, case .grant = action { grantsWithoutList += 1 }
             guard let sharing = join(number, action) else {
                 perform(number, action)
@@ -160,38 +160,38 @@ extension SmallWorld {
 
     private mutating func perform(_ number: Int, _ action: QueueMachine.Action) {
         note("c\(number) -> \(action)")
-        if contestants[number].hasEnded { report("c\(number) has already ended, but requests \(action)") }
-        let client = contestants[number].client
+        if contenders[number].hasEnded { report("c\(number) has already ended, but requests \(action)") }
+        let client = contenders[number].client
         if let operation = QueueOperation(action) {
             var clientRequest = SmallRequest(
-                contender: UInt8(number), entry: contestants[number].entry, operation: operation)
+                contender: UInt8(number), entry: contenders[number].entry, operation: operation)
             clientRequest.releasesHead = recordDeleteSent(number, client, operation)
             return submit(clientRequest, client)
         }
         switch action {
         case .grant(let own): grant(number, own)
-        case .lose: contestants[number].isLost = true
+        case .lose: contenders[number].isLost = true
         case .yield(let own):
             for other in observers(of: client) where other != number { post(other, .predecessorYielded(own.name)) }
         case .pause(let pause, let step):
             // Drop older pauses. They would fire with a stale step and have the same effect as this one.
-            contestants[number].pauses.removeAll {
+            contenders[number].pauses.removeAll {
                 $0.pause != .untilStaleRequestsExpire && pause != .untilStaleRequestsExpire
             }
-            contestants[number].pauses.append((step, pause))
+            contenders[number].pauses.append((step, pause))
         case .awaitSession: enter(number)
-        case .notifyDowngrade(.success(let own)): contestants[number].own = own
+        case .notifyDowngrade(.success(let own)): contenders[number].own = own
         case .reportExit(let departure, _):
-            if contestants[number].hasDeparted { report("c\(number) departs twice") }
-            contestants[number].hasDeparted = true
+            if contenders[number].hasDeparted { report("c\(number) departs twice") }
+            contenders[number].hasDeparted = true
             if case .failed(let failure, let operation) = departure {
                 report("c\(number) fails: \(failure.code) (\(operation))")
             }
         case .reportOrphan(let name, _): report("c\(number) leaves \(name) behind")
         case .end:
-            contestants[number].hasEnded = true
-            contestants[number].pauses = []
-            if contestants[number].isInBody, !contestants[number].isLost { report("c\(number) ends during its body") }
+            contenders[number].hasEnded = true
+            contenders[number].pauses = []
+            if contenders[number].isInBody, !contenders[number].isLost { report("c\(number) ends during its body") }
             for node in tree.nodes where node.name.contender == number && node.session == clients[client].session {
                 report("c\(number) has ended, but \(node.name.string) still exists")
             }
@@ -204,24 +204,24 @@ extension SmallWorld {
     }
 
     /// Returns whether the contender is running its body under a valid lease.
-    private func holdsValidLease(_ contestant: SmallContestant) -> Bool {
-        let client = clients[contestant.client]
-        return contestant.isInBody && !contestant.isLost && client.leaseIsValid && client.session == contestant.session
+    private func holdsValidLease(_ contender: SmallContender) -> Bool {
+        let client = clients[contender.client]
+        return contender.isInBody && !contender.isLost && client.leaseIsValid && client.session == contender.session
     }
 
     private mutating func grant(_ number: Int, _ own: QueueMachine.OwnNode) {
-        let client = contestants[number].client
-        if contestants[number].isInBody || contestants[number].hasEndedBody { report("c\(number) is granted twice") }
-        if contestants[number].hasDeparted { report("c\(number) is granted after departing") }
-        contestants[number].own = own
-        contestants[number].isInBody = true
-        contestants[number].session = clients[client].session
+        let client = contenders[number].client
+        if contenders[number].isInBody || contenders[number].hasEndedBody { report("c\(number) is granted twice") }
+        if contenders[number].hasDeparted { report("c\(number) is granted after departing") }
+        contenders[number].own = own
+        contenders[number].isInBody = true
+        contenders[number].session = clients[client].session
         guard clients[client].leaseIsValid else { return report("c\(number) is granted without a lease") }
         let czxid = Int16(own.czxid)
         let name = Name(own.name)
         // The contender cannot know yet that its znode was deleted, and will be notified shortly.
         if deletedExternally.contains(name) { return }
-        let policy = contestants[number].machine.policy
+        let policy = contenders[number].machine.policy
         if policy.isExclusive {
             if czxid <= lastToken { report("c\(number) is granted token \(czxid) after \(lastToken)") }
             lastToken = max(lastToken, czxid)
@@ -232,7 +232,7 @@ extension SmallWorld {
         }
         if node.czxid != czxid { report("c\(number) has the wrong token") }
         let ahead = blocker(of: policy, name) { ahead in
-            let owner = contestants[Int(ahead.name.contender)]
+            let owner = contenders[Int(ahead.name.contender)]
             return owner.client == client && owner.hasEndedBody && owner.own?.name == ahead.name.string
         }
         if let ahead { report("c\(number) is granted, but \(ahead.string) is ahead") }
@@ -240,13 +240,13 @@ extension SmallWorld {
 
     /// Checks that the new holder does not conflict with other contenders that are running their bodies.
     private mutating func checkMutualExclusion(of number: Int) {
-        let holders = contestants.indices.filter { other in
-            guard other == number || holdsValidLease(contestants[other]) else { return false }
+        let holders = contenders.indices.filter { other in
+            guard other == number || holdsValidLease(contenders[other]) else { return false }
             // Ignore holders whose znode was deleted externally, because they are notified with a delay.
-            return !(contestants[other].own.map { deletedExternally.contains(Name($0.name)) } ?? false)
+            return !(contenders[other].own.map { deletedExternally.contains(Name($0.name)) } ?? false)
         }
         guard holders.count > 1 else { return }
-        let claims = holders.map { contestants[$0].machine.effectiveClaim }
+        let claims = holders.map { contenders[$0].machine.effectiveClaim }
         let isAllowed =
             if let permits {
                 claims.reduce(0) { if case .permits(let count) = $1 { $0 + count } else { $0 } } <= permits

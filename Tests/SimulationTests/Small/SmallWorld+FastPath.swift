@@ -11,10 +11,10 @@ extension SmallWorld {
 
     /// Returns whether the request deletes a znode that is first in the queue, and records the pending deletion if so.
     mutating func recordDeleteSent(_ number: Int, _ client: Int, _ operation: QueueOperation) -> Bool {
-        guard case .ofMachine(.delete(let name, _)) = operation, contestants[number].machine.firstNode?.string == name,
-            clients[client].fastPath != nil
+        guard case .ofMachine(.delete(let name, _)) = operation, clients[client].fastPath != nil,
+            let last = QueueAccess.exit(of: contenders[number].machine, deleting: name).emptiesThrough
         else { return false }
-        clients[client].fastPath?.recordDeleteSent(sequence: Int32(Name(name).sequence))
+        clients[client].fastPath?.recordDeleteSent(sequence: last)
         return true
     }
 
@@ -28,9 +28,11 @@ extension SmallWorld {
         switch (clientRequest.operation, result) {
         case (.watchParent(let attempt), .success): clients[number].fastPath?.recordWatchSet(attempt)
         case (.watchParent(let attempt), .failure): clients[number].fastPath?.recordWatchEnded(attempt)
-        case (.ofMachine(.create), .success(.created(let own))) where permits == nil:
-            let sequence = Int32(Name(own.name).sequence)
-            return clients[number].fastPath?.recordCreate(sequence: sequence, through: sequence) ?? false
+        case (.ofMachine(.create), .success(let response)):
+            let policy = contenders[Int(clientRequest.contender)].machine.policy
+            let finding = QueueAccess.finding(in: .success(.init(response: response)), policy)
+            guard case .sequenceNumbers(let used) = finding else { break }
+            return clients[number].fastPath?.recordCreate(sequence: used.lowerBound, through: used.upperBound) ?? false
         case (.ofMachine(.delete(let name, _)), .success) where clientRequest.releasesHead:
             clients[number].fastPath?.recordDelete(sequence: Int32(Name(name).sequence))
             guard let attempt = clients[number].fastPath?.requestWatchIfNeeded() else { break }

@@ -37,21 +37,21 @@ extension SmallWorld {
         hash.viewer = isSymmetric ? number : nil
         add(servers[number], clients[number], to: &hash)
         add(clients[number], number, to: &hash)
-        for contestant in contestants where contestant.client == number { add(contestant, to: &hash) }
+        for contender in contenders where contender.client == number { add(contender, to: &hash) }
         return hash.value
     }
 
     func add(_ name: Name, to hash: inout Fingerprint) {
         guard name.contender != .max else { return hash.add(name == .children ? 0xFFFF_FFFF : 0xFFFF_FFFE) }
         if name.claim > 0 { hash.add(0xC000 | UInt64(name.claim)) }
-        let contestant = contestants[Int(name.contender)]
-        let age = contestant.entry &- name.entry
+        let contender = contenders[Int(name.contender)]
+        let age = contender.entry &- name.entry
         let number = UInt64(tree.nextSequence &- name.sequence)
         if let viewer = hash.viewer {
             hash.add(
-                contestant.client == viewer ? number | UInt64(age) << 8 | UInt64(place(name.contender)) << 16 : number)
+                contender.client == viewer ? number | UInt64(age) << 8 | UInt64(place(name.contender)) << 16 : number)
         } else {
-            let rank = hash.ranks.isEmpty ? contestant.client : hash.ranks[contestant.client]
+            let rank = hash.ranks.isEmpty ? contender.client : hash.ranks[contender.client]
             hash.add(number | UInt64(age) << 8 | UInt64(place(name.contender)) << 16 | UInt64(rank) << 24)
         }
     }
@@ -59,7 +59,7 @@ extension SmallWorld {
     /// Returns the contender's 1-based position among the contenders of its client.
     func place(_ contender: UInt8) -> Int {
         var place = 1
-        for other in 0..<Int(contender) where contestants[other].client == contestants[Int(contender)].client {
+        for other in 0..<Int(contender) where contenders[other].client == contenders[Int(contender)].client {
             place += 1
         }
         return place
@@ -194,12 +194,12 @@ extension SmallWorld {
         case .ofMachine(let request): question = request
         }
         if clientRequest.releasesHead { hash.add(0xFFF3) }
-        let contestant = contestants[Int(clientRequest.contender)]
-        hash.add(UInt64(place(clientRequest.contender)) | UInt64(contestant.entry &- clientRequest.entry) << 8)
+        let contender = contenders[Int(clientRequest.contender)]
+        hash.add(UInt64(place(clientRequest.contender)) | UInt64(contender.entry &- clientRequest.entry) << 8)
         // All responses to older steps are ignored, so they hash alike. Step -1 marks a request made only for
         // reporting.
         func add(_ kind: Int, _ step: Int) {
-            hash.add(kind << 2 | (step == contestant.machine.step ? 0 : step < 0 ? 1 : 2))
+            hash.add(kind << 2 | (step == contender.machine.step ? 0 : step < 0 ? 1 : 2))
         }
         switch question {
         case .create: hash.add(1)

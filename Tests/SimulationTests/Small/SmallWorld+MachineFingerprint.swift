@@ -4,18 +4,18 @@ import ZooKeeper
 
 /// Adds the contenders and their state machines to a state's fingerprint.
 extension SmallWorld {
-    func add(_ contestant: SmallContestant, to hash: inout Fingerprint) {
+    func add(_ contender: SmallContender, to hash: inout Fingerprint) {
         var flags: UInt64 = 0
         for flag in [
-            contestant.hasEntered, contestant.hasEnded, contestant.isInBody, contestant.isLost, contestant.hasEndedBody,
-            contestant.hasDeparted,
+            contender.hasEntered, contender.hasEnded, contender.isInBody, contender.isLost, contender.hasEndedBody,
+            contender.hasDeparted,
         ] { flags = flags << 1 | (flag ? 1 : 0) }
         hash.add(flags)
-        guard contestant.hasEntered, !contestant.hasEnded else { return }
-        if let own = contestant.own { add(own, to: &hash) } else { hash.add(1) }
-        let machine = contestant.machine
+        guard contender.hasEntered, !contender.hasEnded else { return }
+        if let own = contender.own { add(own, to: &hash) } else { hash.add(1) }
+        let machine = contender.machine
         var pauses: UInt64 = 0
-        for (step, pause) in contestant.pauses {
+        for (step, pause) in contender.pauses {
             var one = hash.fresh
             one.add(step == machine.step)
             switch pause {
@@ -26,7 +26,7 @@ extension SmallWorld {
             pauses &+= one.value
         }
         hash.add(pauses)
-        for operation in contestant.unconfirmedWatches { add(operation.sharableWatchNode ?? "", to: &hash) }
+        for operation in contender.unconfirmedWatches { add(operation.sharableWatchNode ?? "", to: &hash) }
         add(machine, to: &hash)
     }
 

@@ -25,8 +25,8 @@ extension SmallWorld {
                 contender: clientRequest.contender, entry: clientRequest.entry, sequence: tree.nextSequence,
                 claim: claim)
             append(.create(.init(name: name, czxid: zxid, session: clients[client].session)), origin: origin)
-            let contestant = contestants[Int(clientRequest.contender)]
-            if contestant.hasEnded, contestant.entry == clientRequest.entry, !contestant.isLost {
+            let contender = contenders[Int(clientRequest.contender)]
+            if contender.hasEnded, contender.entry == clientRequest.entry, !contender.isLost {
                 violation = violation ?? "c\(clientRequest.contender) has already ended, but its znode was created"
             }
         case .ofMachine(.createParents):
@@ -136,7 +136,7 @@ extension SmallWorld {
         case .ofMachine(.watch(let string)):
             let name = Name(string)
             guard tree.contains(name) else { break }
-            guard !isPrivate || contestants[Int(name.contender)].client == client else {
+            guard !isPrivate || contenders[Int(name.contender)].client == client else {
                 return .failure(.init(code: .notAuthorized))
             }
             if !servers[client].watches.contains(name) { servers[client].watches.append(name) }

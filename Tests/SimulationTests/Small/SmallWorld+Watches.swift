@@ -13,13 +13,13 @@ extension SmallWorld {
     /// watch.
     mutating func join(_ number: Int, _ action: QueueMachine.Action) -> Sharing? {
         guard let operation = QueueOperation(action), let name = operation.sharableWatchNode,
-            !contestants[number].machine.isOwn(name)
+            !contenders[number].machine.isOwn(name)
         else {
             return nil
         }
-        let client = contestants[number].client
+        let client = contenders[number].client
         let clientRequest = SmallRequest(
-            contender: UInt8(number), entry: contestants[number].entry, operation: operation)
+            contender: UInt8(number), entry: contenders[number].entry, operation: operation)
         let isSet = clients[client].watches.contains { $0.name == Name(name) && $0.isCurrent }
         guard isSet || isPending(operation, client) else { return nil }
         note("c\(number) shares the watch on \(name)")
@@ -30,7 +30,7 @@ extension SmallWorld {
             clients[client].watchSharers.append(clientRequest)
         }
         if isSet, confirmsWatchesLate {
-            contestants[number].unconfirmedWatches.append(operation)
+            contenders[number].unconfirmedWatches.append(operation)
             return .isPending
         }
         return isSet || joinsWatchesTooEarly ? .isSet(operation.event(.success(.done))) : .isPending
@@ -52,7 +52,7 @@ extension SmallWorld {
             if case .success = answer {
                 clients[client].watches.append(.init(clientRequest: clientRequest, name: Name(name)))
             }
-            guard contestants[Int(clientRequest.contender)].entry == clientRequest.entry else { continue }
+            guard contenders[Int(clientRequest.contender)].entry == clientRequest.entry else { continue }
             post(Int(clientRequest.contender), operation.event(answer))
         }
     }

@@ -64,7 +64,7 @@ struct SmallWorld {
     var log: [SmallLogEntry] = []
     var servers: [SmallServer]
     var clients: [SmallClient]
-    var contestants: [SmallContestant]
+    var contenders: [SmallContender]
     var expired: [UInt8] = []
     var deletedExternally: [Name] = []
     var zxid: Int16 = 0
@@ -95,9 +95,9 @@ struct SmallWorld {
         clients = (0..<count).map {
             SmallClient(session: UInt8($0), fastPath: bounds.fastPath.map { UncontendedFastPath($0) })
         }
-        contestants = bounds.clients.enumerated().map { index, client in
+        contenders = bounds.clients.enumerated().map { index, client in
             let policy = bounds.policies.isEmpty ? .exclusive : bounds.policies[index]
-            return SmallContestant(
+            return SmallContender(
                 machine: QueueMachine(onlyIfAvailable: false, policy: policy, injectedBugs: injectedBugs),
                 client: client)
         }
@@ -133,14 +133,14 @@ struct SmallWorld {
     /// The steps that can happen now, excluding ``faults``.
     var steps: [Step] {
         var steps: [Step] = []
-        for (index, contestant) in contestants.enumerated() {
+        for (index, contender) in contenders.enumerated() {
             let number = UInt8(index)
-            if !contestant.hasEntered { steps.append(.enter(number)) }
-            if contestant.isInBody { steps.append(.endBody(number)) }
-            if !contestant.unconfirmedWatches.isEmpty { steps.append(.confirmWatch(number)) }
-            for (index, pause) in contestant.pauses.enumerated() {
+            if !contender.hasEntered { steps.append(.enter(number)) }
+            if contender.isInBody { steps.append(.endBody(number)) }
+            if !contender.unconfirmedWatches.isEmpty { steps.append(.confirmWatch(number)) }
+            for (index, pause) in contender.pauses.enumerated() {
                 // This pause is long enough to outlast any writes still in flight from a lost connection.
-                if pause.pause == .untilStaleRequestsExpire, !clients[contestant.client].stragglers.isEmpty { continue }
+                if pause.pause == .untilStaleRequestsExpire, !clients[contender.client].stragglers.isEmpty { continue }
                 steps.append(.pause(number, index))
             }
         }
@@ -176,9 +176,9 @@ struct SmallWorld {
             if !client.leaseIsValid, mayWrite { steps.append(.expire(number)) }
         }
         if cancellations > 0 {
-            for (index, contestant) in contestants.enumerated() where contestant.hasEntered {
-                if !contestant.isInBody, !contestant.hasEndedBody, contestant.machine.exitReason == nil,
-                    !contestant.hasEnded
+            for (index, contender) in contenders.enumerated() where contender.hasEntered {
+                if !contender.isInBody, !contender.hasEndedBody, contender.machine.exitReason == nil,
+                    !contender.hasEnded
                 {
                     steps.append(.giveUp(UInt8(index)))
                 }
@@ -186,9 +186,9 @@ struct SmallWorld {
         }
         if deletions > 0, mayWrite { steps += tree.nodes.map { .delete($0.name) } }
         if downgrades > 0 {
-            for (index, contestant) in contestants.enumerated()
-            where contestant.isInBody && !contestant.isLost && contestant.machine.policy.claim == .write {
-                if contestant.machine.replacement == nil { steps.append(.downgrade(UInt8(index))) }
+            for (index, contender) in contenders.enumerated()
+            where contender.isInBody && !contender.isLost && contender.machine.policy.claim == .write {
+                if contender.machine.replacement == nil { steps.append(.downgrade(UInt8(index))) }
             }
         }
         if pathRemovals > 0, mayWrite, tree.hasParent, tree.nodes.isEmpty, tree.nextSequence > 0 { steps.append(.reap) }
@@ -204,7 +204,7 @@ struct SmallWorld {
             post(Int(number), .giveUp(.cancelled))
         case .endBody(let number): endBody(Int(number))
         case .pause(let number, let index):
-            let pause = contestants[Int(number)].pauses.remove(at: index)
+            let pause = contenders[Int(number)].pauses.remove(at: index)
             post(Int(number), .paused(step: pause.step))
         case .serve(let number): serve(Int(number))
         case .apply(let number): apply(Int(number))
@@ -235,7 +235,7 @@ struct SmallWorld {
             downgrades -= 1
             post(Int(number), .downgrade)
         case .confirmWatch(let number):
-            let operation = contestants[Int(number)].unconfirmedWatches.removeFirst()
+            let operation = contenders[Int(number)].unconfirmedWatches.removeFirst()
             post(Int(number), operation.event(.success(.done)))
         }
         trim()
@@ -254,9 +254,9 @@ struct SmallWorld {
         for step in steps {
             guard case .endBody = step else { return nil }
         }
-        for (index, contestant) in contestants.enumerated() where !contestant.isInBody && !contestant.hasEnded {
+        for (index, contender) in contenders.enumerated() where !contender.isInBody && !contender.hasEnded {
             guard let node = tree.nodes.first(where: { Int($0.name.contender) == index }) else { continue }
-            if blocker(of: contestant.machine.policy, node.name) == nil {
+            if blocker(of: contender.machine.policy, node.name) == nil {
                 return "c\(index) waits, although it is its turn"
             }
         }
@@ -278,8 +278,8 @@ struct SmallWorld {
 
     /// The violation, if any, in a state in which only faults can still occur.
     var terminalViolation: String? {
-        for (index, contestant) in contestants.enumerated() where !contestant.hasEnded {
-            return "c\(index) is stuck in \(contestant.machine.phase)"
+        for (index, contender) in contenders.enumerated() where !contender.hasEnded {
+            return "c\(index) is stuck in \(contender.machine.phase)"
         }
         return tree.nodes.isEmpty ? nil : "znodes left behind: \(tree.nodes.map(\.name.string))"
     }

@@ -236,7 +236,7 @@ struct Twin {
         for clientRequest in small.clients[number].toServer.dropFirst(sent) {
             lastNumber += 1
             requests[lastNumber] = clientRequest
-            let policy = small.contestants[Int(clientRequest.contender)].machine.policy
+            let policy = small.contenders[Int(clientRequest.contender)].machine.policy
             model.send(
                 .request(number: lastNumber, clientRequest.operation.request(on: World.path, policy)), on: connection)
         }

@@ -33,7 +33,7 @@ import Testing
         #expect(clock.hasPassed(.seconds(5), since: write(11, 50_500), at: at(5000)) == nil)
     }
 
-    @Test(arguments: [hour, -hour]) func clockAdjustmentDoesNotChangeAgeOfKnownWrites(_ change: Int64) {
+    @Test(arguments: [hour, -hour]) func ageOfAnAlreadyReadWriteIgnoresAChangeOfTheServerClock(_ change: Int64) {
         let clock = readings((zxid: 10, time: 50_000, at: 0), (zxid: 20, time: 51_000 + change, at: 1000))
         #expect(clock.hasPassed(.seconds(5), since: write(10, 50_000), at: at(4999)) == false)
         #expect(clock.hasPassed(.seconds(5), since: write(10, 50_000), at: at(5000)) == true)

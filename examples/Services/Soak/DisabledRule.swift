@@ -2,8 +2,6 @@ import ArgumentParser
 
 #if DEBUG
 @testable import ZooKeeperLocks
-#else
-import ZooKeeperLocks
 #endif
 
 /// A safety rule to disable, in order to verify that the soak test detects the resulting violations.
@@ -17,14 +15,14 @@ enum DisabledRule: String, Codable, CaseIterable, ExpressibleByArgument {
     /// A worker that shuts down closes its client immediately, while its holders are still working.
     case shutdown
 
-    /// Lock options with this rule disabled.
-    var options: DistributedLock.Options {
-        var options = DistributedLock.Options()
+    /// Runs `body` with this rule disabled in the locks that it acquires.
+    func apply(to body: () async throws -> Void) async throws {
         #if DEBUG
-        options.injectedBugs.grantsOnAnyDeletion = self == .order
-        options.injectedBugs.letsReadersOvertakeWriters = self == .writers
+        let bugs = InjectedBugs(grantsOnAnyDeletion: self == .order, letsReadersOvertakeWriters: self == .writers)
+        try await InjectedBugs.$ofCurrentTask.withValue(bugs, operation: body)
+        #else
+        try await body()
         #endif
-        return options
     }
 
     /// Whether this build can disable the rule. The locks' own rules can be disabled only in debug builds.

@@ -64,12 +64,10 @@ struct Work: Service {
         }
     }
 
-    private var options: DistributedLock.Options { assignment.disabledRule?.options ?? .init() }
-
     // MARK: Recipes
 
     private func lock(_ random: inout SeededGenerator) async throws {
-        let lock = try client.lock(Paths.lock, options: options)
+        let lock = try client.lock(Paths.lock)
         // Some attempts time out, so that contenders also leave from the middle of the queue.
         let timeout: Duration? = random.next() % 4 == 0 ? .milliseconds(Int(random.next() % 400)) : nil
         try await attempt([Paths.lock], &random) { body in try await lock.withLock(timeout: timeout) { await body($0) }
@@ -78,7 +76,7 @@ struct Work: Service {
 
     /// Uses `acquire` directly, records its queue position, and monitors the lease itself.
     private func queue(_ random: inout SeededGenerator) async throws {
-        let lock = try client.lock(Paths.lock, options: options)
+        let lock = try client.lock(Paths.lock)
         let contender = newContender()
         journal.write(Paths.lock, .asked(contender))
         let lease: Lease
@@ -105,21 +103,19 @@ struct Work: Service {
     }
 
     private func turns(_ random: inout SeededGenerator) async throws {
-        var options = options
-        options.fairness = .perProcess(maxConsecutive: 5)
-        let lock = try client.lock(Paths.turns, options: options)
+        let lock = try client.lock(Paths.turns, options: .init(fairness: .perProcess(maxConsecutive: 5)))
         try await attempt([Paths.turns], &random) { body in try await lock.withLock { await body($0) } }
     }
 
     private func reader(_ random: inout SeededGenerator) async throws {
-        let lock = try client.readWriteLock(Paths.readWrite, options: options)
+        let lock = try client.readWriteLock(Paths.readWrite)
         try await attempt([Paths.readWrite], isCounted: false, &random) { body in
             try await lock.readLock.withLock { await body($0) }
         }
     }
 
     private func writer(_ random: inout SeededGenerator) async throws {
-        let lock = try client.readWriteLock(Paths.readWrite, options: options)
+        let lock = try client.readWriteLock(Paths.readWrite)
         try await attempt([Paths.readWrite], permits: Paths.permits(of: Paths.readWrite), &random) { body in
             try await lock.writeLock.withLock { await body($0) }
         }
@@ -174,7 +170,7 @@ struct Work: Service {
     }
 
     private func attempt(key: String, timeout: Duration? = nil, for length: Duration) async throws {
-        let lock = try client.keyedLock(Paths.keys, options: options)
+        let lock = try client.keyedLock(Paths.keys)
         try await attempt([lock.path(of: key).string], for: length) { body in
             try await lock.withLock(key, timeout: timeout) { await body($0) }
         }

@@ -52,7 +52,10 @@ struct Worker: Sendable {
             .init(service: work.client, successTerminationBehavior: .ignore),
         ]
         let group = ServiceGroup(configuration: .init(services: services, logger: .errorsOnly("soak")))
-        let running = Task { try await group.run() }
+        let running = Task {
+            guard let rule = work.assignment.disabledRule else { return try await group.run() }
+            try await rule.apply { try await group.run() }
+        }
         let listening = Task {
             for await kind in requests {
                 work.shutdown.begin(kind)

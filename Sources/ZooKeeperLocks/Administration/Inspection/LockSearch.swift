@@ -8,14 +8,14 @@ extension ZooKeeperClient {
     ///
     /// - Throws: `ZooKeeperError` with the code `notAuthorized` if the client is not allowed to list `root` itself, or
     ///   one of the errors common to all requests.
-    public func locks(beneath root: NodePath) async throws(ZooKeeperError) -> [LockSummary] {
-        try await searchLocks(beneath: root) { _ in }.locks
+    public func locks(under root: NodePath) async throws(ZooKeeperError) -> [LockSummary] {
+        try await searchLocks(under: root) { _ in }.locks
     }
 
-    /// Does the same as ``locks(beneath:)``, but also returns the znodes that were skipped for lack of permission.
+    /// Does the same as ``locks(under:)``, but also returns the znodes that were skipped for lack of permission.
     /// Calls `onProgress` after each znode with the number of znodes read so far.
     package func searchLocks(
-        beneath root: NodePath, onProgress: @escaping @Sendable (Int) -> Void
+        under root: NodePath, onProgress: @escaping @Sendable (Int) -> Void
     ) async throws(ZooKeeperError) -> LockSearchResult {
         let result = await withTaskGroup(of: LockSearch.Visit.self) { group in
             await LockSearch.search(root, self, in: &group, onProgress)

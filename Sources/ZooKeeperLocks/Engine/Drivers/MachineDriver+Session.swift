@@ -51,9 +51,7 @@ extension MachineDriver {
         guard !orphans.isEmpty else { return nil }
         for path in paths {
             let contenders = (orphans[path] ?? []).compactMap { ContenderName($0) }
-            let first = contenders.first {
-                policy.isBlocked(by: $0, injectedBugs: lockQueue.configuration.injectedBugs)
-            }
+            let first = contenders.first { policy.isBlocked(by: $0, injectedBugs: .none) }
             guard let first else { continue }
             if let permits = policy.permits, case .permits(let count) = policy.claim {
                 // The remaining permits may be enough for this request.

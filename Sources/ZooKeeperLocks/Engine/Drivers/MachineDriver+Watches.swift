@@ -36,7 +36,7 @@ extension MachineDriver {
     /// Watches a znode in a queue.
     ///
     /// A holder defers the watch on its own znode. Most locks are held only briefly, and without contention this watch
-    /// would be one of only three requests per acquire and release.
+    /// would add a request to the two or three of an acquire and release.
     func watch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
         entry.session.scheduleDeferred { [weak self] in

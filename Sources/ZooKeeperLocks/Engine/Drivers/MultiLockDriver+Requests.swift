@@ -90,7 +90,8 @@ extension MultiLockDriver {
         let writes = entry.session.services.writes
         for path in paths { writes.flush(path, in: entry.session) }
         let pins = withCore(\.driverState.pins)
-        if lockQueue.policy.pathIsTemporary, pins == nil { createPathsAhead(entry) }
+        let access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: pins != nil)
+        if case .direct(createsPathAhead: true) = access { createPathsAhead(entry) }
         entry.session.submit(request, deadline: deadline) { [self] result in
             if pins != nil, !result.wasRejectedTemporarily { unpinPaths() }
             let result = result.mapError { failure in

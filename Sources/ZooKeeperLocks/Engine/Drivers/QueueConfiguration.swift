@@ -9,12 +9,9 @@ struct QueueConfiguration: Sendable {
         var linger: Duration
     }
 
-    /// All locks share this array, because a process can have as many lock values as waiting tasks.
-    static let openACL: [ACL] = [.open]
-
     var label: String?
     var payload: [UInt8]?
-    var acl = Self.openACL
+    var acl = [ACL].sharedOpen
     var waitsForConfirmedLease = false
     var maximumHold: Duration?
     var isReentrant = false
@@ -33,7 +30,6 @@ struct QueueConfiguration: Sendable {
     var keyedParent: NodePath?
     var recipe = RecipeKind.lock
     var metricsName: String?
-    var injectedBugs = InjectedBugs.none
 
     /// The policy of an exclusive lock with these settings.
     var exclusivePolicy: QueuePolicy {

@@ -47,67 +47,64 @@ extension QueueDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        let policy = lockQueue.policy
         let record = Owner.record(configuration, takesTurns: takesTurns, holding: nested?.holding)
-        let (expectsEmptyQueue, parentAttempts) = withCore { core in
-            // Keep the record only for contenders that may write it again, because thousands of others may be waiting.
-            if policy.isSemaphore || policy.claim == .write { core.driverState.record = record }
+        let keepsRecord = QueueAccess.keepsRecord(lockQueue.policy)
+        let access = withCore { core in
+            if keepsRecord { core.driverState.record = record }
             core.driverState.usedExtraSequenceNumber = false
-            return (core.machine.expectsEmptyQueue, core.machine.parentAttempts)
+            return QueueAccess.entry(of: core.machine)
         }
         joinKeys(entry)
-        let createsPath = policy.pathIsTemporary && expectsEmptyQueue
         let write = QueueWrite(
-            path: path, kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: createsPath))
+            path: path,
+            kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath))
         let writes = entry.session.services.writes
-        if expectsEmptyQueue {
-            return writes.submit(write, in: entry.session, deadline: deadline) {
+        switch access {
+        case .grouped(let createsPath):
+            writes.submit(write, in: entry.session, deadline: deadline) {
                 entry.driver.created($0, createsPath: createsPath, entry)
             }
-        }
-        // A listing follows immediately and must include the new znode, so this write cannot wait for a group.
-        writes.flush(path, in: entry.session)
-        // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
-        if policy.pathIsTemporary || parentAttempts > 1 { createPathsAhead(entry) }
-        entry.session.submit(write.request, deadline: deadline) {
-            entry.driver.created(write.outcome(of: $0), createsPath: false, entry)
+        case .direct(let createsPathAhead):
+            writes.flush(path, in: entry.session)
+            if createsPathAhead { createPathsAhead(entry) }
+            entry.session.submit(write.request, deadline: deadline) {
+                entry.driver.created(write.outcome(of: $0), createsPath: false, entry)
+            }
         }
     }
 
     private func created(_ result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool, _ entry: Entry) {
         var isFirst = false
-        switch result {
-        case .success where createsPath:
+        switch QueueAccess.finding(in: result, createsPath: createsPath, lockQueue.policy) {
+        case .createdPath:
             isFirst = true
             entry.session.services.keys.table.withLock { $0.recordPathCreated(path) }
-        case .failure(let failure) where createsPath && failure.code == .nodeExists:
-            entry.session.services.keys.table.withLock { $0.recordContention(path) }
-        case .success(let outcome) where !lockQueue.policy.isSemaphore && !lockQueue.policy.pathIsTemporary:
-            guard let numbers = outcome.sequenceNumbers else { break }
+        case .contendedKey: entry.session.services.keys.table.withLock { $0.recordContention(path) }
+        case .sequenceNumbers(let numbers):
             isFirst = entry.session.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
             if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
-        case .success, .failure: break
+        case .nothing: break
         }
         entry.post(.created(result.flatMap(\.response.own), isFirst: isFirst))
     }
 
     private func delete(_ name: String, recording: Bool, _ entry: Entry) {
-        let (session, deadline) = (entry.session, deadline)
+        let (session, deadline, isAwaited) = (entry.session, deadline, configuration.awaitsRelease && !takesTurns)
         var handoffs: [@Sendable () -> Void] = []
-        let (first, isUncontendedRelease) = withCore { core -> (Int32?, Bool) in
+        let exit = withCore { core in
             swap(&handoffs, &core.handoffs)
-            guard let node = core.machine.firstNode, node.string == name else { return (nil, false) }
-            let sequence = node.sequence.rawValue &+ (core.driverState.usedExtraSequenceNumber ? 1 : 0)
-            return (lockQueue.policy.pathIsTemporary ? nil : sequence, core.machine.isReleasingWithoutContention)
+            return QueueAccess.exit(
+                of: core.machine, deleting: name, usedExtraSequenceNumber: core.driverState.usedExtraSequenceNumber,
+                precedesOtherRequests: !handoffs.isEmpty || !isAwaited)
         }
-        if let first { session.recordDeleteSent(sequence: first, in: path) }
+        if let last = exit.emptiesThrough { session.recordDeleteSent(sequence: last, in: path) }
         let handler: GroupCommitDriver.Handler = { [path] result in
-            if let first, case .success = result { session.recordDelete(sequence: first, in: path, deadline: deadline) }
+            if let last = exit.emptiesThrough, case .success = result {
+                session.recordDelete(sequence: last, in: path, deadline: deadline)
+            }
             entry.post(.deleted(name: name, result.map { _ in }))
         }
-        // A successor in this session, and a caller that does not await the release, rely on their next request being
-        // executed after the delete.
-        if isUncontendedRelease, handoffs.isEmpty, configuration.awaitsRelease, !takesTurns {
+        if exit.isGrouped {
             let write = QueueWrite(path: path, kind: .leave(name: name))
             return session.services.writes.submit(write, in: session, deadline: deadline, handler: handler)
         }

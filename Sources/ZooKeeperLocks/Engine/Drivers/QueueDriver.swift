@@ -37,7 +37,7 @@ final class QueueDriver: MachineDriver {
         self.onPosition = onPosition
         let machine = QueueMachine(
             onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy,
-            injectedBugs: lockQueue.configuration.injectedBugs)
+            injectedBugs: .ofCurrentTask)
         core = Locked(DriverCore(machine, DriverState(), caller: caller))
     }
 
@@ -67,8 +67,10 @@ final class QueueDriver: MachineDriver {
     }
 
     func expectsEmptyQueue(in session: Session) -> Bool {
-        guard lockQueue.policy.pathIsTemporary else { return session.expectsEmptyQueue(at: path) }
-        return session.services.keys.table.withLock { $0.expectsMissingPath(path) }
+        switch QueueAccess.Predictor(lockQueue.policy) {
+        case .fastPath: session.expectsEmptyQueue(at: path)
+        case .keyTable: session.services.keys.table.withLock { $0.expectsMissingPath(path) }
+        }
     }
 
     func updateSubscriptions(

@@ -1,4 +1,3 @@
-import Locking
 import ZooKeeper
 
 /// The drivers that all contenders of one session share. They do not retain the session, which owns them.
@@ -10,13 +9,5 @@ final class SessionServices: Sendable {
 }
 
 extension Session {
-    var services: SessionServices {
-        attachment.withLock { attachment in
-            // A cast from `AnyObject` only compares the classes, whereas one from the optional is a general dynamic cast.
-            if let object: AnyObject = attachment, let services = object as? SessionServices { return services }
-            let services = SessionServices()
-            attachment = services
-            return services
-        }
-    }
+    var services: SessionServices { attachments.value(of: SessionServices.self, SessionServices.init) }
 }

@@ -167,7 +167,7 @@ public struct LeaderElection: Sendable {
         _ lead: (Lease) async throws -> Void
     ) async throws {
         var backoff = TermBackoff()
-        while !Task.isCancelled, !isShuttingDown {
+        while !client.mustStopCurrentTask {
             var elected = ContinuousClock.now
             do {
                 let lease = try await campaign(
@@ -176,9 +176,7 @@ public struct LeaderElection: Sendable {
                 try await lease.run({ try await runTerm(of: $0, lead) }, isolation: isolation)
             } catch LockError.lost(path, _, token: _) {
                 // Rejoin the election.
-            } catch  where (Task.isCancelled || isShuttingDown) && error.isCancellation {
-                return
-            } catch LockError.session(let error) where error.code == .closed && isShuttingDown {
+            } catch  where client.isOrderlyStop(error) {
                 return
             }
             let pause = backoff.pause(afterTermOf: .now - elected)
@@ -213,13 +211,7 @@ public struct LeaderElection: Sendable {
         let wakeUp = Promise<Void>()
         let timer = TimerThread.shared.schedule(at: .now + pause) { wakeUp.resolve(()) }
         defer { TimerThread.shared.cancel(timer) }
-        let stopObserving = client.onShutdownOrSessionEnd { wakeUp.resolve(()) }
-        defer { stopObserving() }
-        await ServiceShutdown.observe {
-            _ = await wakeUp.valueUnlessCancelled()
-        } onShutdown: {
-            wakeUp.resolve(())
-        }
+        await client.sleep(until: wakeUp)
     }
 
     private var isShuttingDown: Bool { client.isShuttingDown || ServiceShutdown.hasBegun }

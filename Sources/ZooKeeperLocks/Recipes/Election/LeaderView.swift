@@ -53,7 +53,8 @@ extension LeaderElection {
             }
         }
         follower?.cancel()
-        // The states end when the client is closed, or when the consumer has left and no longer receives this error.
+        // The loop ends when the client is closed. It also ends when the consumer stops iterating, in which case
+        // the error is discarded.
         continuation.finish(
             throwing: ZooKeeperError(
                 .closed, operation: "observe election", path: path, detail: ZooKeeperError.Code.closed.advice))

@@ -14,7 +14,7 @@ extension DistributedLock {
         /// Missing parent znodes are created with an open ACL, so that one private lock does not block other clients
         /// from using the same parent. To restrict a parent, create it first with `ZooKeeperClient.ensureExists`. If an
         /// existing path denies a required permission, the error identifies that permission.
-        public var acl = QueueConfiguration.openACL
+        public var acl = [ACL].sharedOpen
         /// Whether the lock requires a *confirmed* lease, which is backed by a second quorum write. If `true`, the lock
         /// is granted only after that write, and is held only while the confirmed lease is valid.
         ///
@@ -75,9 +75,6 @@ extension DistributedLock {
         /// The name has at most 64 characters, which are ASCII letters, digits, `_`, `-`, `.` and `/`. Without one, the
         /// lock is reported as `unnamed`. See <doc:Observability>.
         public var metricsName: String?
-
-        /// Only the soak test sets this, to verify that its checker detects the injected bug.
-        var injectedBugs = InjectedBugs.none
 
         /// Creates the default options.
         public init() {}
@@ -177,7 +174,6 @@ extension QueueConfiguration {
             turns = TurnLimits(maxConsecutive: maxConsecutive, linger: linger)
         }
         (self.recipe, metricsName) = (recipe, options.metricsName)
-        injectedBugs = options.injectedBugs
     }
 }
 
@@ -196,6 +192,5 @@ extension DistributedLock.Options {
             fairness = .perProcess(maxConsecutive: turns.maxConsecutive, linger: turns.linger)
         }
         metricsName = configuration.metricsName
-        injectedBugs = configuration.injectedBugs
     }
 }

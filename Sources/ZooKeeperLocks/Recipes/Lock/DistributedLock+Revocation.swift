@@ -73,9 +73,3 @@ extension DistributedLock {
         }
     }
 }
-
-extension LockError {
-    init(_ error: ZooKeeperError, _ path: NodePath) {
-        self = error.code == .cancelled ? .cancelled(path) : .session(error)
-    }
-}

@@ -9,6 +9,8 @@
 /// }
 /// ```
 ///
+/// Pass only an exclusive lock to a function that fences its writes like this one; see ``LockLease/fencingToken``.
+///
 /// A conforming type needs to implement only ``acquireLease(timeout:)``. To accept only the real locks, and use all of
 /// ``Lease`` in the body, write `some Lockable<Lease>` or `any Lockable<Lease>`.
 public protocol Lockable<Grant>: Sendable {

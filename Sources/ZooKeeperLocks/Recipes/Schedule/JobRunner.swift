@@ -31,7 +31,7 @@ struct JobRunner {
     }
 
     private var store: JobStore { job.ledger.store }
-    private var isStopping: Bool { Task.isCancelled || job.client.isShuttingDown || ServiceShutdown.hasBegun }
+    private var isStopping: Bool { job.client.mustStopCurrentTask }
 
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         while !isStopping {
@@ -43,9 +43,7 @@ struct JobRunner {
                 reporter.log(
                     .warning,
                     "the outcome of a scheduled job could not be recorded in time, so the period may run again")
-            } catch  where isStopping && error.isCancellation {
-                return
-            } catch LockError.session(let error) where error.code == .closed && isStopping {
+            } catch  where job.client.isOrderlyStop(error) {
                 return
             }
         }
@@ -195,8 +193,6 @@ struct JobRunner {
     /// Returns at `time`, or earlier if `watch` fires, the task is cancelled, a shutdown begins or the session ends.
     private func sleep(until time: Int64, orChangeOf watch: Watch?) async {
         let wakeUp = Promise<Void>()
-        let stopObserving = job.client.onShutdownOrSessionEnd { wakeUp.resolve(()) }
-        defer { stopObserving() }
         await withDiscardingTaskGroup { group in
             group.addTask { [clock = job.options.clock ?? SystemJobClock()] in
                 try? await JobSleep.$isIdle.withValue(true) { try await clock.sleep(until: Date(milliseconds: time)) }
@@ -208,11 +204,7 @@ struct JobRunner {
                     wakeUp.resolve(())
                 }
             }
-            await ServiceShutdown.observe {
-                _ = await wakeUp.valueUnlessCancelled()
-            } onShutdown: {
-                wakeUp.resolve(())
-            }
+            await job.client.sleep(until: wakeUp)
             group.cancelAll()
         }
     }

@@ -38,7 +38,8 @@ public struct ScheduledJob: Sendable {
         /// default is `nil`, which allows attempts until the period ends. Requested runs are exempt.
         public var maximumLateness: Duration?
         /// Whether an instance that starts up runs the current period if no instance was running when that period
-        /// began, or if the job was paused then. The default is `false`. Earlier periods are always skipped.
+        /// began, or if the job was paused then. That includes the period of the job's first deployment. The default is
+        /// `false`. Earlier periods are always skipped.
         public var makesUpMissedPeriod: Bool
         /// The time limit for one attempt, or `nil` for no limit. Without a limit, a body that hangs blocks all later
         /// periods. With a limit, a body that ignores its cancellation loses the lock, and overlaps the next run. See

@@ -259,7 +259,7 @@ public struct StripedLock: Sendable {
         _ keys: [String], timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> HeldKeys {
         let begin = ContinuousClock.now
-        let enclosing = HeldKeys.enclosing(in: self)
+        let enclosing = HeldKeys.enclosing(at: path, on: client)
         // The layout cannot change while a stripe is held.
         if let held = enclosing.last { _ = transition?.update(held.layout, after: current) }
         if timeout.map({ $0 > .zero }) ?? true, let outer = HeldKeys.joinable(for: keys, among: enclosing),

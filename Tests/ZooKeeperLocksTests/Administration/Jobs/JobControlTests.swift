@@ -148,7 +148,7 @@ import ZooKeeperTestKit
 
     @Test func jobThatHasNeverRunIsListed() async throws {
         try await job.operate { control in
-            let found = try await control.client.searchLocks(beneath: .root) { _ in }.possibleJobs
+            let found = try await control.client.searchLocks(under: .root) { _ in }.possibleJobs
             #expect(try await control.client.jobs(at: found) { _ in }.map(\.path) == [job.path])
         }
     }

@@ -125,7 +125,7 @@ import MetricsTestKit
         #expect(periods.all.count == 1)
     }
 
-    @Test func interruptedAttemptAndRecordFromTheFutureAreLogged() async throws {
+    @Test func crashedAttemptAndPeriodAheadOfTheLocalClockAreLogged() async throws {
         let lines = Recorder<String>()
         try await ensemble.with(MemoryEnsemble.configuration.logging(to: lines)) { client in
             // This schedule has ended, so `run` returns after one pass.

@@ -74,7 +74,7 @@ struct QueueWrite: Sendable {
         }
         if let host = writes.first(where: \.isEntry) {
             let temporary = host.path.appending(unchecked: "_t_")
-            operations.append(.create(temporary, data: [], mode: .ephemeral, acl: QueueConfiguration.openACL))
+            operations.append(.create(temporary, data: [], mode: .ephemeral, acl: [ACL].sharedOpen))
             operations.append(.set(temporary, data: [], version: nil))
             operations.append(.delete(temporary, version: nil))
         }

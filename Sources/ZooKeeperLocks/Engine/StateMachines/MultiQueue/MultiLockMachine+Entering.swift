@@ -109,7 +109,7 @@ extension MultiLockMachine {
             checkLayoutAndWait(names, listings, czxid: czxid)
         case .success:
             fail(
-                RequestFailure(.internalInconsistency, detail: "znode \(names[0]) belongs to another session"),
+                .foreignNode(names[0]),
                 "exists",
                 leaving: names)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:

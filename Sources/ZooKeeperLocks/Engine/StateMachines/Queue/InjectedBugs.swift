@@ -37,4 +37,11 @@ struct InjectedBugs: Hashable, Sendable {
     var treatsUnreadableNodeAsWatched = false
 
     static let none = InjectedBugs()
+
+    #if DEBUG
+    /// The bugs of the contenders that the current task creates. Only the soak test binds this.
+    @TaskLocal static var ofCurrentTask = none
+    #else
+    static var ofCurrentTask: InjectedBugs { none }
+    #endif
 }

@@ -281,7 +281,7 @@ extension QueueMachine {
             exitReason =
                 exitReason
                 ?? .failed(
-                    RequestFailure(.internalInconsistency, detail: "znode \(name) belongs to another session"),
+                    .foreignNode(name),
                     operation: "exists")
             finish()
         case .success((let czxid, _)):
@@ -297,5 +297,15 @@ extension QueueMachine {
             transition(to: .leaving)
             finishIfClean()
         }
+    }
+}
+
+extension RequestFailure {
+    /// The failure of a contender that finds a znode with its own UUID in another session.
+    static func foreignNode(_ name: String) -> RequestFailure {
+        RequestFailure(
+            .internalInconsistency,
+            detail: "znode \(name) has this contender's name but belongs to another session, so another client has "
+                + "replaced it; retry, and check which clients write to this path")
     }
 }

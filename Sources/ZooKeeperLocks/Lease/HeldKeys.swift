@@ -27,11 +27,12 @@ final class HeldKeys: Sendable {
         self.lease = lease
     }
 
-    /// Returns the keys of `lock` held by the enclosing bodies that await the current task, innermost last.
-    static func enclosing(in lock: StripedLock) -> [HeldKeys] {
+    /// Returns the keys of the striped lock at `path` that are held by the enclosing bodies that await the current
+    /// task, innermost last.
+    static func enclosing(at path: NodePath, on client: ZooKeeperClient) -> [HeldKeys] {
         RunningBody.enclosing.compactMap { enclosing in
-            guard enclosing.awaitsCurrentTask, enclosing.body.belongs(to: lock.client),
-                let held = enclosing.body.holder as? HeldKeys, held.path == lock.path, !held.lease.isLockReleased
+            guard enclosing.awaitsCurrentTask, enclosing.body.belongs(to: client),
+                let held = enclosing.body.holder as? HeldKeys, held.path == path, !held.lease.isLockReleased
             else { return nil }
             return held
         }

@@ -64,63 +64,16 @@ public indirect enum LockError: Error, Hashable, Sendable {
 }
 
 extension LockError {
+    init(_ error: ZooKeeperError, _ path: NodePath) {
+        self = error.code == .cancelled ? .cancelled(path) : .session(error)
+    }
+
     /// Whether the caller's timeout expired, including a timeout that is reported with the code of its cause.
     package var isTimeout: Bool {
         switch self {
         case .timedOut: true
         case .session(let error): error.causeOfTimeout == error.code
         default: false
-        }
-    }
-}
-
-/// The holder of a lock, or the contender that will hold it next.
-public struct Holder: Hashable, Sendable, CustomStringConvertible {
-    /// The contender's znode. If it was created manually as a persistent znode, it remains until it is deleted.
-    public var node: NodePath
-    /// The contender's owner record, if it has one and the record could be read in time.
-    public var owner: Owner?
-    /// The requested lock that the caller itself holds, which explains a timeout. It is ignored by `==` and hashing.
-    var lockHeldByCaller: NodePath?
-
-    /// Creates a holder, for tests.
-    public init(node: NodePath, owner: Owner?) {
-        self.node = node
-        self.owner = owner
-    }
-
-    package init(_ entry: QueueEntry) { self.init(node: entry.node, owner: entry.owner) }
-
-    public static func == (lhs: Holder, rhs: Holder) -> Bool { lhs.node == rhs.node && lhs.owner == rhs.owner }
-
-    public func hash(into hasher: inout Hasher) {
-        hasher.combine(node)
-        hasher.combine(owner)
-    }
-
-    public var description: String { ((owner.map { "\($0), " } ?? "") + node.string).sanitized }
-}
-
-/// The reason why a lock was lost.
-public enum LossReason: Hashable, Sendable {
-    /// The ensemble received nothing from the client for a whole session timeout, and deleted the lock's znode.
-    case sessionExpired
-    /// The ensemble did not confirm the session in time. Another client may already hold the lock.
-    case leaseExpired
-    /// The lock's znode was deleted, for example by another client.
-    case nodeDeleted
-    /// The lock was held for longer than ``DistributedLock/Options/maximumHold``.
-    case heldTooLong
-    /// The client was closed while the lock was held, or is about to close and is only waiting for the holder to stop.
-    case clientClosed
-    /// The session ended for another reason, which the error code identifies.
-    case sessionEnded(ZooKeeperError.Code)
-
-    init(_ code: ZooKeeperError.Code) {
-        switch code {
-        case .sessionExpired: self = .sessionExpired
-        case .closed: self = .clientClosed
-        default: self = .sessionEnded(code)
         }
     }
 }

@@ -82,7 +82,7 @@ extension SessionKeeper {
         let probed = core.withLock { $0.outage?.probedServers ?? [] }
         let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
-        DetachedThread.start("zk-scout") { [self] in
+        DetachedThread.start("zk-probe") { [self] in
             guard Set(failures.map(\.server)).count >= session.transport.network?.hosts.count ?? 0 else { return }
             let unprobed = core.withLock { core in
                 closed.filter { core.outage?.probedServers.insert($0).inserted == true }

@@ -7,12 +7,12 @@ import Locking
 /// swift-metrics cannot ask for a value when it is scraped, and updating these gauges at every change would slow down
 /// each acquire.
 final class SessionGauges: Sendable {
-    private struct Client {
-        weak var keeper: SessionKeeper?
+    private struct Reference {
+        weak var client: (any SampledClient)?
     }
 
     private struct State {
-        var clients: [Client] = []
+        var clients: [Reference] = []
         var window = HealthWindow()
         var isScheduled = false
     }
@@ -34,9 +34,9 @@ final class SessionGauges: Sendable {
         queuedCalls = Meter(label: "zookeeper.session.queued_calls", factory: factory)
     }
 
-    func add(_ keeper: SessionKeeper) {
+    func add(_ client: any SampledClient) {
         let wasScheduled = state.withLock { state in
-            state.clients.append(Client(keeper: keeper))
+            state.clients.append(Reference(client: client))
             defer { state.isScheduled = true }
             return state.isScheduled
         }
@@ -46,30 +46,22 @@ final class SessionGauges: Sendable {
     func recordExpiredLease() { state.withLock { $0.window.recordExpiredLease() } }
 
     private func sample() {
-        let keepers = state.withLock { state in
-            let keepers = state.clients.compactMap(\.keeper).filter { $0.broadcast.state != .closed }
-            (state.clients, state.isScheduled) = (keepers.map { Client(keeper: $0) }, !keepers.isEmpty)
-            return keepers
+        let clients = state.withLock { state in
+            let clients = state.clients.compactMap(\.client).filter { $0.state != .closed }
+            (state.clients, state.isScheduled) = (clients.map { Reference(client: $0) }, !clients.isEmpty)
+            return clients
         }
-        let sessions = keepers.map(\.health)
+        let sessions = clients.map(\.health)
         let health = state.withLock { $0.window.add(sessions) }
-        disconnected.set(keepers.count { $0.broadcast.state != .connected })
+        disconnected.set(clients.count { $0.state != .connected })
         watchUsage.set(health?.watchUsage ?? 0)
         ephemeralUsage.set(health?.ephemeralUsage ?? 0)
         queuedCalls.set(health?.queuedCalls ?? 0)
         leaseRemaining.set((health?.lease.remaining ?? .zero) / .seconds(1))
         timeout.set((health?.lease.timeout ?? .zero) / .seconds(1))
-        if !keepers.isEmpty {
+        if !clients.isEmpty {
             TimerThread.shared.schedule(at: .now + MetricsBackend.samplingInterval) { self.sample() }
         }
-    }
-}
-
-extension SessionKeeper {
-    fileprivate var health: SessionHealth {
-        currentSession?.health
-            ?? SessionHealth(
-                lease: .init(remaining: configuration.sessionTimeout, timeout: configuration.sessionTimeout))
     }
 }
 #endif

@@ -22,7 +22,7 @@ extension SessionKeeper {
     func scheduleProbe(_ session: Session, epoch: UInt64) {
         TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, weak session] in
             guard let self, let session, session.hasLostConnection(epoch) else { return }
-            DetachedThread.start("zk-scout") { self.openProbe(for: session, epoch) }
+            DetachedThread.start("zk-probe") { self.openProbe(for: session, epoch) }
         }
     }
 

@@ -11,7 +11,7 @@ struct MultiAttempt {
     }
 
     var number: Int
-    var contestant: Int
+    var contender: Int
     var client: Int
     var paths: [NodePath]
     var machine: Machine
@@ -83,30 +83,30 @@ extension MultiWorld {
     // MARK: Rounds
 
     mutating func begin(_ number: Int) {
-        contestants[number].rounds -= 1
-        (contestants[number].isLost, contestants[number].isLeaving) = (false, false)
-        let paths = contestants[number].paths
-        contestants[number].stages =
+        contenders[number].rounds -= 1
+        (contenders[number].isLost, contenders[number].isLeaving) = (false, false)
+        let paths = contenders[number].paths
+        contenders[number].stages =
             setting.takesOneFirst && paths.count > 1 ? [[paths[0]], Array(paths.dropFirst())] : [paths]
         startStage(number)
     }
 
     private mutating func startStage(_ number: Int) {
-        let contestant = contestants[number]
-        let stage = contestant.actors.count
-        let paths = contestant.stages[stage]
-        let isGroup = contestant.paths.count > 1 && !(setting.takesOneFirst && stage == 0)
+        let contender = contenders[number]
+        let stage = contender.actors.count
+        let paths = contender.stages[stage]
+        let isGroup = contender.paths.count > 1 && !(setting.takesOneFirst && stage == 0)
         let machine: MultiAttempt.Machine =
             isGroup
             ? .multi(
                 MultiLockMachine(
-                    count: paths.count, onlyIfAvailable: contestant.onlyIfAvailable, injectedBugs: setting.injectedBugs)
+                    count: paths.count, onlyIfAvailable: contender.onlyIfAvailable, injectedBugs: setting.injectedBugs)
             )
             : .queue(QueueMachine(onlyIfAvailable: false))
         let actor = MultiAttempt(
-            number: actors.count, contestant: number, client: contestant.client, paths: paths, machine: machine)
+            number: actors.count, contender: number, client: contender.client, paths: paths, machine: machine)
         actors.append(actor)
-        contestants[number].actors.append(actor.number)
+        contenders[number].actors.append(actor.number)
         enter(actor.number)
     }
 
@@ -122,14 +122,14 @@ extension MultiWorld {
     }
 
     mutating func endBody(_ number: Int) {
-        contestants[number].isInBody = false
+        contenders[number].isInBody = false
         leave(number)
     }
 
     /// Releases the locks that are held and cancels the attempts that are still waiting.
     mutating func leave(_ number: Int) {
-        contestants[number].isLeaving = true
-        for actor in contestants[number].actors {
+        contenders[number].isLeaving = true
+        for actor in contenders[number].actors {
             post(actor, .both(actors[actor].isHolding ? .release : .giveUp(.cancelled)))
         }
     }
@@ -247,7 +247,7 @@ extension MultiWorld {
     }
 
     private mutating func granted(_ actor: Int, _ nodes: [NodePath], _ czxid: Int64) {
-        let number = actors[actor].contestant
+        let number = actors[actor].contender
         (actors[actor].isHolding, actors[actor].nodes, actors[actor].czxid) = (true, nodes, czxid)
         actors[actor].session = clients[actors[actor].client].session
         checkGrant(actor)
@@ -255,48 +255,48 @@ extension MultiWorld {
             grantsWithoutList += 1
             if actors[actor].paths.count > 1 { groupGrantsWithoutList += 1 }
         }
-        let contestant = contestants[number]
-        guard !contestant.isLeaving else { return post(actor, .both(.release)) }
-        guard contestant.actors.allSatisfy({ actors[$0].isHolding }) else { return }
-        guard contestant.actors.count == contestant.stages.count else { return startStage(number) }
-        contestants[number].isInBody = true
+        let contender = contenders[number]
+        guard !contender.isLeaving else { return post(actor, .both(.release)) }
+        guard contender.actors.allSatisfy({ actors[$0].isHolding }) else { return }
+        guard contender.actors.count == contender.stages.count else { return startStage(number) }
+        contenders[number].isInBody = true
         bodies += 1
-        if contestant.paths.count > 1 { groupBodies += 1 }
+        if contender.paths.count > 1 { groupBodies += 1 }
         checkMutualExclusion(of: number)
     }
 
     private mutating func lost(_ actor: Int) {
         actors[actor].isLost = true
-        contestants[actors[actor].contestant].isLost = true
+        contenders[actors[actor].contender].isLost = true
         // A running body is cancelled and ends in a later step. If the body has not started, leave immediately.
-        let number = actors[actor].contestant
-        if !contestants[number].isInBody, !contestants[number].isLeaving { leave(number) }
+        let number = actors[actor].contender
+        if !contenders[number].isInBody, !contenders[number].isLeaving { leave(number) }
     }
 
     private mutating func departed(_ actor: Int, _ departure: QueueMachine.ExitReason) {
         if case .failed(let failure, let operation) = departure {
             report(.failure, "a\(actor) fails: \(failure.code) (\(operation))")
         }
-        let number = actors[actor].contestant
-        if !contestants[number].isInBody, !contestants[number].isLeaving { leave(number) }
+        let number = actors[actor].contender
+        if !contenders[number].isInBody, !contenders[number].isLeaving { leave(number) }
     }
 
     private mutating func ended(_ actor: Int) {
         actors[actor].hasEnded = true
         actors[actor].pauses = []
         let client = clients[actors[actor].client]
-        let left = contenders.filter { node in
+        let left = contenderNodes.filter { node in
             ContenderName(String(node.name))?.belongs(to: World.uuid(actor, entry: actors[actor].entry)) == true
                 && tree.nodes[node]?.stat.ephemeralOwner == client.session && !client.isExpired
         }
         if !left.isEmpty { report(.leftover, "a\(actor) has ended, and \(left) still exist") }
-        let number = actors[actor].contestant
-        guard contestants[number].actors.allSatisfy({ actors[$0].hasEnded }) else { return }
-        if contestants[number].isInBody, !contestants[number].isLost {
+        let number = actors[actor].contender
+        guard contenders[number].actors.allSatisfy({ actors[$0].hasEnded }) else { return }
+        if contenders[number].isInBody, !contenders[number].isLost {
             report(.failure, "c\(number) ends during its body")
         }
-        contestants[number].isInBody = false
-        contestants[number].actors = []
+        contenders[number].isInBody = false
+        contenders[number].actors = []
     }
 
     // MARK: Invariants
@@ -327,17 +327,17 @@ extension MultiWorld {
 
     /// Returns whether the contender is running its body under a valid lease.
     private func holdsValidLease(_ number: Int) -> Bool {
-        let contestant = contestants[number]
-        let client = clients[contestant.client]
-        return contestant.isInBody && !contestant.isLost && client.leaseIsValid
-            && contestant.actors.allSatisfy { actors[$0].session == client.session && !hasExternallyDeletedNode($0) }
+        let contender = contenders[number]
+        let client = clients[contender.client]
+        return contender.isInBody && !contender.isLost && client.leaseIsValid
+            && contender.actors.allSatisfy { actors[$0].session == client.session && !hasExternallyDeletedNode($0) }
     }
 
     private mutating func checkMutualExclusion(of number: Int) {
         guard holdsValidLease(number) else { return }
-        let own = Set(contestants[number].paths)
-        for other in contestants.indices where other != number && holdsValidLease(other) {
-            let common = own.intersection(contestants[other].paths)
+        let own = Set(contenders[number].paths)
+        for other in contenders.indices where other != number && holdsValidLease(other) {
+            let common = own.intersection(contenders[other].paths)
             if !common.isEmpty {
                 report(.exclusion, "c\(number) and c\(other) are both in their bodies with \(common)")
             }

@@ -21,7 +21,7 @@ extension SessionKeeper {
     /// After a reconnect, the first request restores the watches, and the C client discards the response to it. A
     /// second session, which has no watches, receives the error.
     func checkAuthentication(of session: Session, at hosts: [String]) {
-        DetachedThread.start("zk-scout") { [self] in
+        DetachedThread.start("zk-probe") { [self] in
             guard
                 let probe = try? Session(
                     over: makeNetworkTransport(to: hosts), timeout: configuration.sessionTimeout,

@@ -115,9 +115,4 @@ package final class MetricsBackend: Sendable {
         }
     }
 }
-
-extension ZooKeeperClient {
-    /// The backend that was current when the client was created.
-    package var metricsBackend: MetricsBackend? { keeper.metrics?.backend }
-}
 #endif

@@ -7,35 +7,44 @@ import Darwin
 #endif
 
 extension Owner {
-    private static let head = Array(#"{"entered":"#.utf8)
     /// The `host` field with its leading comma.
     private static let hostField: [UInt8] = {
         let record = Owner(host: current(label: nil).host, pid: 0, entered: 0).data
-        return Array(record.dropFirst(head.count + 1).dropLast(#","pid":0}"#.utf8.count))
+        return Array(record.dropFirst(#"{"entered":0"#.utf8.count).dropLast(#","pid":0}"#.utf8.count))
     }()
 
     /// Returns the encoded form of ``current(label:payload:takesTurns:)``, or `nil` if the label needs an escape.
     ///
     /// A record is written on every acquire, and `JSONEncoder` would cost more than the rest of the call.
     private static func plainRecord(label: String?, takesTurns: Bool) -> [UInt8]? {
-        var record: [UInt8] = []
-        record.reserveCapacity(80 + hostField.count + (label?.utf8.count ?? 0))
-        record += head
-        record += String(milliseconds).utf8
-        record += hostField
-        if let label {
-            guard label.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) else {
-                return nil
+        guard label?.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) ?? true
+        else { return nil }
+        let capacity = 80 + hostField.count + (label?.utf8.count ?? 0)
+        return Array(unsafeUninitializedCapacity: capacity) { buffer, count in
+            func add(_ bytes: some Collection<UInt8>) { count = buffer[count...].initialize(fromContentsOf: bytes) }
+            func add(_ text: StaticString) { text.withUTF8Buffer(add) }
+            func add(_ number: Int64) {
+                if number < 0 { add("-") }
+                let start = count
+                var rest = number.magnitude
+                repeat {
+                    buffer[count] = UInt8(ascii: "0") + UInt8(rest % 10)
+                    (count, rest) = (count + 1, rest / 10)
+                } while rest > 0
+                buffer[start..<count].reverse()
             }
-            record += #","label":""#.utf8
-            record += label.utf8
-            record.append(UInt8(ascii: "\""))
+            add(#"{"entered":"#)
+            add(milliseconds)
+            add(hostField)
+            if let label {
+                add(#","label":""#)
+                add(label.utf8)
+                add("\"")
+            }
+            add(#","pid":"#)
+            add(Int64(getpid()))
+            add(takesTurns ? #","takesTurns":true}"# as StaticString : "}")
         }
-        record += #","pid":"#.utf8
-        record += String(getpid()).utf8
-        if takesTurns { record += #","takesTurns":true"#.utf8 }
-        record.append(UInt8(ascii: "}"))
-        return record
     }
 
     /// Returns the data that a contender writes into its znode.

@@ -2,6 +2,12 @@
 internal import CoreMetrics
 #endif
 
+/// A client whose state is sampled for the metrics.
+protocol SampledClient: AnyObject, Sendable {
+    var state: SessionState { get }
+    var health: SessionHealth { get }
+}
+
 /// The metrics that a client reports through swift-metrics. The initializer returns `nil` if the `MetricsSupport` trait
 /// is disabled or no metrics backend is configured when the client is created.
 struct ClientMetrics: Sendable {
@@ -28,9 +34,9 @@ struct ClientMetrics: Sendable {
     #endif
 
     /// Reports the health of the client's sessions until the client is closed.
-    func startSampling(_ keeper: SessionKeeper) {
+    func startSampling(_ client: any SampledClient) {
         #if MetricsSupport
-        sessionGauges.add(keeper)
+        sessionGauges.add(client)
         #endif
     }
 
@@ -53,9 +59,4 @@ struct ClientMetrics: Sendable {
         (isWrite ? writes : reads).recordNanoseconds(duration.nanoseconds)
         #endif
     }
-}
-
-extension ZooKeeperClient {
-    /// Records in the metrics that a holder has run out of lease.
-    package func recordExpiredLease() { keeper.metrics?.recordExpiredLease() }
 }

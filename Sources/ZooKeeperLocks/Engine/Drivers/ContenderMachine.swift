@@ -1,0 +1,33 @@
+import ZooKeeper
+
+/// A pure state machine that makes a contender's decisions. It takes events and returns actions.
+protocol ContenderMachine: Sendable {
+    associatedtype Event: ContenderEvent
+    associatedtype Action: Sendable
+    /// The ongoing services that the machine requires from its session, in addition to responses.
+    associatedtype Subscriptions: SessionSubscriptions
+
+    var isEnded: Bool { get }
+    var subscriptions: Subscriptions { get }
+
+    /// - Parameter leaseIsValid: Whether the session's lease has enough time left for a new grant.
+    mutating func handle(_ event: Event, leaseIsValid: Bool) -> [Action]
+}
+
+/// The events that every machine handles.
+protocol ContenderEvent: Sendable {
+    static func enter(uuid: String, isConnected: Bool, expectsEmptyQueue: Bool) -> Self
+    static var connected: Self { get }
+    static var suspended: Self { get }
+    static func sessionEnded(_ code: ZooKeeperError.Code) -> Self
+    static func giveUp(_ reason: QueueMachine.ExitReason) -> Self
+    static var cleanupTimedOut: Self { get }
+    static var release: Self { get }
+    static func leaseEnded(_ reason: LossReason) -> Self
+    /// Wraps an event for the queue with the given index.
+    static func inQueue(_ queue: Int, _ event: QueueMachine.Event) -> Self
+}
+
+protocol SessionSubscriptions: Equatable, Sendable {
+    static var none: Self { get }
+}

@@ -1,0 +1,81 @@
+import Logging
+import ZooKeeper
+
+// MARK: Actions common to all machines
+
+extension MachineDriver {
+    /// Reports the outcome of the wait to the contender.
+    func finishWait(_ outcome: Contender.Outcome) {
+        let waiter = withCore(\.contender)?.finishWait(outcome)
+        let reservation = withCore { core in
+            core.hasFinishedWait = true
+            core.taskToResume = waiter ?? core.taskToResume
+            return core.reservation
+        }
+        reservation?.settle(isWaiting: false)
+    }
+
+    func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
+        let (contender, hasFinishedWait) = withCore { ($0.contender, $0.hasFinishedWait) }
+        if !hasFinishedWait {
+            let delay = reason == .timedOut ? admissionDelay : nil
+            finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
+        }
+        contender?.resumeReleaseWaiters()
+    }
+
+    /// Prepares to pass the lock to a successor in the same session, which then need not wait for the server's response.
+    func prepareHandoff(of own: QueueMachine.OwnNode, _ entry: Entry?) {
+        guard let handoff = entry?.session.localHandoff.takeAnnouncement(of: own.name),
+            withCore(\.contender)?.beginLocalHandoff() == true
+        else { return }
+        withCore { $0.handoffs.append(handoff) }
+    }
+
+    func pause(_ pause: QueueMachine.Pause, of entry: Entry?, _ event: Machine.Event) {
+        let timeout = entry?.session.timeout ?? client.configuration.sessionTimeout
+        let length: Duration =
+            switch pause {
+            case .backOff(let attempt): min(.seconds(1), .milliseconds(10) * (1 << min(attempt, 7)))
+            case .untilStaleRequestsExpire: timeout / 3
+            case .untilNextQuorumWrite: timeout / 12
+            }
+        TimerThread.shared.schedule(at: .now + length) { [self] in post(event, of: entry) }
+    }
+
+    func position(_ own: QueueMachine.OwnNode, _ view: QueueView, in path: NodePath) -> QueuePosition {
+        QueuePosition(
+            node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
+            ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) })
+    }
+
+    func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
+        if failure.code == .notAuthorized { entry?.session.addOrphanedNode(name, at: path) }
+        entry?.session.countOrphan(path.appending(unchecked: name), isNameKnown: ContenderName(name) != nil)
+        client.configuration.logger.report(
+            .error, "could not delete a contender's znode; it remains until the session ends",
+            metadata: [
+                "zookeeper.lock.path": "\(path)", "zookeeper.lock.node": "\(name)",
+                "zookeeper.lock.error": "\(failure.code)",
+            ])
+    }
+}
+
+// MARK: Called by the contender
+
+extension MachineDriver {
+    func attach(_ contender: Contender) { withCore { $0.contender = contender } }
+    func abandonWait(_ reason: QueueMachine.ExitReason) { post(.giveUp(reason)) }
+    func cleanupTimedOut() { post(.cleanupTimedOut) }
+    func release() { post(.release) }
+    func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }
+    var isEnded: Bool { withCore { $0.machine.isEnded } }
+
+    func whenIdle(_ body: @escaping @Sendable () -> Void) {
+        let isBusy = withCore { core in
+            if core.isBusy { core.idleHandlers.append(body) }
+            return core.isBusy
+        }
+        if !isBusy { body() }
+    }
+}

@@ -1,0 +1,102 @@
+import ZooKeeper
+
+/// Chooses how a contender's znode is created and deleted, and what its session learns from the responses.
+///
+/// Keyed locks, semaphores, the uncontended fast path and group commit all affect these choices, and are combined only
+/// here. The drivers and the simulation carry out the result. There is no clock, I/O or stored state.
+enum QueueAccess {
+    /// The session's record that predicts whether a queue is empty.
+    enum Predictor: Hashable, Sendable {
+        /// The sequence numbers of the session's earlier contenders; see `UncontendedFastPath`.
+        case fastPath
+        /// The session's ``KeyTable``. A key's path is deleted after use, so its sequence numbers mean nothing.
+        case keyTable
+
+        init(_ policy: QueuePolicy) { self = policy.pathIsTemporary ? .keyTable : .fastPath }
+    }
+
+    // MARK: Entering
+
+    enum Entry: Hashable, Sendable {
+        /// No listing follows, so the write can wait for a group.
+        ///
+        /// With `createsPath`, its transaction also creates the queue's path, so success shows that it is first.
+        case grouped(createsPath: Bool)
+        /// A listing follows and must include the new znode, so any waiting write to the queue is sent first, and this
+        /// one immediately after it.
+        ///
+        /// With `createsPathAhead`, a separate request for the queue's path precedes the write.
+        case direct(createsPathAhead: Bool)
+
+        var createsPath: Bool { self == .grouped(createsPath: true) }
+    }
+
+    /// Returns how to perform the `create` action that `machine` has just returned.
+    static func entry(of machine: borrowing QueueMachine) -> Entry {
+        let isKey = machine.policy.pathIsTemporary
+        if machine.expectsEmptyQueue { return .grouped(createsPath: isKey) }
+        // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
+        return .direct(createsPathAhead: isKey || machine.parentAttempts > 1)
+    }
+
+    /// Returns how to enter several queues in one transaction, which never joins a group.
+    ///
+    /// - Parameter arePathsPinned: Whether ``PathPins`` already keep the paths from being deleted.
+    static func entry(ofSeveralQueuesWith policy: QueuePolicy, arePathsPinned: Bool) -> Entry {
+        .direct(createsPathAhead: policy.pathIsTemporary && !arePathsPinned)
+    }
+
+    /// Returns whether the contender may write its record again. Thousands of others may be waiting, and discard it.
+    static func keepsRecord(_ policy: QueuePolicy) -> Bool { policy.isSemaphore || policy.claim == .write }
+
+    /// What the response to an entry shows about the queue.
+    enum Finding: Hashable, Sendable {
+        case nothing
+        /// The contender created the key's path, and is therefore first.
+        case createdPath
+        /// Another session uses the key.
+        case contendedKey
+        /// The sequence numbers that the entry used up, from which the fast path may conclude that it is first.
+        case sequenceNumbers(ClosedRange<Int32>)
+    }
+
+    static func finding(
+        in result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool = false, _ policy: QueuePolicy
+    ) -> Finding {
+        switch result {
+        case .success where createsPath: .createdPath
+        case .failure(let failure) where createsPath && failure.code == .nodeExists: .contendedKey
+        // A semaphore's contender always needs a listing, because it must count the reserved permits.
+        case .success(let outcome) where Predictor(policy) == .fastPath && !policy.isSemaphore:
+            outcome.sequenceNumbers.map(Finding.sequenceNumbers) ?? .nothing
+        case .success, .failure: .nothing
+        }
+    }
+
+    // MARK: Leaving
+
+    struct Exit: Hashable, Sendable {
+        /// Whether the deletion can wait for a group.
+        var isGrouped: Bool
+        /// The sequence number up to which the deletion leaves the queue empty, if the fast path can use that.
+        var emptiesThrough: Int32?
+    }
+
+    /// Returns how to perform the `delete` action that `machine` has just returned.
+    ///
+    /// - Parameters:
+    ///   - usedExtraSequenceNumber: Whether the entry's finding had two sequence numbers.
+    ///   - precedesOtherRequests: Whether a caller relies on its next request being executed after the deletion. That
+    ///     is true of a successor in the same session, and of a holder that does not await the release.
+    static func exit(
+        of machine: borrowing QueueMachine, deleting name: String, usedExtraSequenceNumber: Bool = false,
+        precedesOtherRequests: Bool = false
+    ) -> Exit {
+        guard let node = machine.firstNode, node.string == name else { return Exit(isGrouped: false) }
+        let last = node.sequence.rawValue &+ (usedExtraSequenceNumber ? 1 : 0)
+        let isUncontended = machine.isReleasingWithoutContention
+        return Exit(
+            isGrouped: isUncontended && !precedesOtherRequests,
+            emptiesThrough: Predictor(machine.policy) == .fastPath ? last : nil)
+    }
+}

@@ -1,0 +1,129 @@
+import ZooKeeper
+
+/// Handles leaving the queue. The contender deletes only its own znodes, and retries until they are deleted or the
+/// session ends.
+extension QueueMachine {
+    mutating func giveUp(_ reason: ExitReason) {
+        guard exitReason == nil else { return }
+        switch phase {
+        case .held, .leaving, .ended:
+            return
+        case .firstWaiter(let own), .verifying(let own), .awaitingRetry(.list(let own)),
+            .awaitingRetry(.listAndWatch(let own)), .awaitingRetry(.verify(let own)), .delayed(.verify(let own)):
+            exitReason = reason
+            leave(own)
+        case .listing(let own):
+            exitReason = reason
+            refreshPosition()
+            leave(own)
+        case .waiting(let wait):
+            exitReason = reason
+            refreshPosition()
+            leave(wait.own, recording: injectedBugs.recordsWaiterAsLastHead)
+        case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
+            .delayed:
+            exitReason = reason
+            finish()
+        case .entering, .recovering, .adopting, .awaitingRetry(.recover), .awaitingRetry(.adopt):
+            // A znode may exist, but that is not known until the response arrives.
+            exitReason = reason
+            if !isConnected { reportExit() }
+        }
+    }
+
+    mutating func release() {
+        guard case .held(let own, let isLost) = phase else { return }
+        exitReason = .released
+        guard !isLost else { return leave(own) }
+        // A holder that shares the lock is not necessarily the head, so its release says nothing about the contenders
+        // ahead of it. During a downgrade, the reader's znode may already exist, and the next contender must wait for
+        // it.
+        if policy.isExclusive, replacement == nil { actions.append(.yield(own)) }
+        // A holder that never waited need not record itself, because its successor saw it at the head in its own
+        // listing.
+        leave(own, recording: policy.isExclusive && hasWaited && parentIsOurs == true)
+    }
+
+    mutating func leave(_ own: OwnNode, recording: Bool = false) {
+        transition(to: .leaving)
+        touch = nil
+        if injectedBugs.skipsCleanup, exitReason != .released { return finish() }
+        remove(own.name, recording: recording)
+        // Delete the reader's znode after the writer's. Once the writer's znode is deleted, a pending downgrade
+        // transaction fails and can no longer create the reader's.
+        if let name = replacement?.name { remove(name) }
+        dropReplacement(RequestFailure(.noNode))
+        if !isConnected { reportExit() }
+    }
+
+    /// Lists the queue one last time, so that a caller that timed out learns how many contenders were still ahead.
+    mutating func refreshPosition() {
+        if exitReason == .timedOut { actions.append(.list(step: Self.refreshPositionStep)) }
+    }
+
+    /// Handles the listing that was sent together with the delete request.
+    mutating func positionRefreshed(_ result: Result<QueueListing, RequestFailure>) {
+        guard case .leaving = phase, !hasReportedExit, case .success(let queue) = result,
+            let own = pendingDeletes.keys.first
+        else {
+            return
+        }
+        lastKnownPosition =
+            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, injectedBugs: injectedBugs)?.summary
+            ?? lastKnownPosition
+    }
+
+    // MARK: Deleting znodes
+
+    mutating func remove(_ name: String, recording: Bool = false) {
+        pendingDeletes[name] = PendingDelete(isInFlight: true, recording: recording)
+        actions.append(.delete(name, recording: recording))
+    }
+
+    mutating func retryPendingDeletes() {
+        for name in pendingDeletes.keys.sorted() where pendingDeletes[name]?.isInFlight == false { remove(name) }
+    }
+
+    mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
+        guard let index = pendingDeletes.index(forKey: name) else { return }
+        let removal = pendingDeletes.values[index]
+        switch result {
+        case .success:
+            pendingDeletes.remove(at: index)
+        case .failure(let failure) where failure.code == .noNode:
+            // A retry also returns `noNode` if the first request succeeded but its response was lost.
+            pendingDeletes[name] = nil
+        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+            pendingDeletes[name]?.isInFlight = false
+            attempts += 1
+            actions.append(.pause(.backOff(attempt: attempts), step: step))
+        case .failure where removal.recording:
+            // The contender has no permission to write to the parent, so delete the znode without recording the last
+            // head.
+            remove(name)
+        case .failure(let failure):
+            pendingDeletes[name] = nil
+            actions.append(.reportOrphan(name, failure))
+        }
+        finishIfClean()
+    }
+
+    mutating func finishIfClean() {
+        if case .leaving = phase, pendingDeletes.isEmpty { finish() }
+    }
+
+    // MARK: End
+
+    mutating func finish() {
+        reportExit()
+        guard pendingDeletes.isEmpty else { return transition(to: .leaving) }
+        transition(to: .ended)
+        actions.append(.end)
+    }
+
+    mutating func reportExit() {
+        guard let reason = exitReason, !hasReportedExit else { return }
+        hasReportedExit = true
+        actions.append(.reportExit(reason, lastKnownPosition))
+    }
+}

@@ -1,0 +1,25 @@
+public import ZooKeeper
+
+/// The reason why a lock was lost.
+public enum LossReason: Hashable, Sendable {
+    /// The ensemble received nothing from the client for a whole session timeout, and deleted the lock's znode.
+    case sessionExpired
+    /// The ensemble did not confirm the session in time. Another client may already hold the lock.
+    case leaseExpired
+    /// The lock's znode was deleted, for example by another client.
+    case nodeDeleted
+    /// The lock was held for longer than ``DistributedLock/Options/maximumHold``.
+    case heldTooLong
+    /// The client was closed while the lock was held, or is about to close and is only waiting for the holder to stop.
+    case clientClosed
+    /// The session ended for another reason, which the error code identifies.
+    case sessionEnded(ZooKeeperError.Code)
+
+    init(_ code: ZooKeeperError.Code) {
+        switch code {
+        case .sessionExpired: self = .sessionExpired
+        case .closed: self = .clientClosed
+        default: self = .sessionEnded(code)
+        }
+    }
+}
