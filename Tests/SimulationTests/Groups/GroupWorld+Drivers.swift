@@ -28,12 +28,14 @@ extension GroupWorld {
             return clients[client].requests.append((member.write.request, .direct(member)))
         case .delete(let name, _):
             let exit = QueueAccess.exit(
-                of: machine, deleting: name, usedExtraSequenceNumber: contenders[id].usedExtraSequenceNumber)
+                of: machine, deleting: name, usedExtraSequenceNumber: contenders[id].usedExtraSequenceNumber,
+                hasLocalSuccessor: contenders[id].hasLocalSuccessor, isAwaited: id % 8 != 0)
             contenders[id].emptiesThrough = exit.emptiesThrough.map { (name, $0) }
             if exit.isGrouped { return submit(.leave(name: name), for: id) }
         case .yield(let own):
             for other in contenders.indices
             where contenders[other].client == client && contenders[other].machine.awaited == own.name {
+                contenders[id].hasLocalSuccessor = true
                 post(.predecessorYielded(own.name), to: other)
             }
         case .grant(let own):

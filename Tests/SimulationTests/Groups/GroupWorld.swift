@@ -52,6 +52,7 @@ struct GroupWorld {
         var hasJoined = false
         var own: QueueMachine.OwnNode?
         var usedExtraSequenceNumber = false
+        var hasLocalSuccessor = false
         /// The znode that is being deleted, and the sequence number for the fast path.
         var emptiesThrough: (name: String, sequence: Int32)?
     }
@@ -133,7 +134,11 @@ struct GroupWorld {
             let id = contenders.count
             contenders.append(Contender(client: client, path: path, machine: machine))
             let uuid = "00000000-0000-0000-0000-\(100_000_000_000 + id)"
-            let expectsEmptyQueue = isKey ? clients[client].keys.expectsMissingPath(path) : random.chance(80)
+            let expectsEmptyQueue =
+                switch QueueAccess.Predictor(machine.policy) {
+                case .keyTable: clients[client].keys.expectsMissingPath(path)
+                case .fastPath: random.chance(80)
+                }
             post(.enter(uuid: uuid, isConnected: true, expectsEmptyQueue: expectsEmptyQueue), to: id)
         }
     }

@@ -41,7 +41,7 @@ extension Contender: LeaseHolder {
     func endEarly(_ reason: LossReason) {
         driver.endLease(reason)
         // If another thread is running the machine, the event is only queued. A release must not overtake the loss,
-        // which would then be neither logged nor counted.
+        // which would then be neither logged nor counted. The machine reports it again later, which is harmless.
         if state.withLock({ $0.grant != nil && $0.holdState.loss == nil && !$0.holdState.isReleased }) { lose(reason) }
     }
 

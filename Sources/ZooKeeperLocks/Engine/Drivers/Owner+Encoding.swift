@@ -19,6 +19,7 @@ extension Owner {
     private static func plainRecord(label: String?, takesTurns: Bool) -> [UInt8]? {
         guard label?.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) ?? true
         else { return nil }
+        // The field names, the punctuation and the two numbers take at most 78 bytes.
         let capacity = 80 + hostField.count + (label?.utf8.count ?? 0)
         return Array(unsafeUninitializedCapacity: capacity) { buffer, count in
             func add(_ bytes: some Collection<UInt8>) { count = buffer[count...].initialize(fromContentsOf: bytes) }

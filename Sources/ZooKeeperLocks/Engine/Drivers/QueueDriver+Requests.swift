@@ -95,7 +95,7 @@ extension QueueDriver {
             swap(&handoffs, &core.handoffs)
             return QueueAccess.exit(
                 of: core.machine, deleting: name, usedExtraSequenceNumber: core.driverState.usedExtraSequenceNumber,
-                precedesOtherRequests: !handoffs.isEmpty || !isAwaited)
+                hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
         if let last = exit.emptiesThrough { session.recordDeleteSent(sequence: last, in: path) }
         let handler: GroupCommitDriver.Handler = { [path] result in

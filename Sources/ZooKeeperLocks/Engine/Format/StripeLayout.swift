@@ -14,6 +14,8 @@ public struct StripeLayout: Hashable, Sendable {
         self.hash = hash
     }
 
+    static let maximumCount = 65536
+
     private static let word = "stripes "
     private static let key = Array(word.utf8)
 
@@ -43,7 +45,7 @@ public struct StripeLayout: Hashable, Sendable {
             return nil
         }
         let parts = value.split(separator: " ")
-        guard parts.count == 2, let count = Int(parts[0]), (1...StripedLock.maximumStripes).contains(count) else {
+        guard parts.count == 2, let count = Int(parts[0]), (1...Self.maximumCount).contains(count) else {
             return nil
         }
         self.init(count: count, hash: String(parts[1]))

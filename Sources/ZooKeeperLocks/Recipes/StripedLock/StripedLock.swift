@@ -45,8 +45,8 @@ public struct StripedLock: Sendable {
     /// The number of stripes.
     public var stripes: Int { layout.count }
 
-    /// The maximum number of stripes under one path.
-    public static let maximumStripes = 65536
+    /// The maximum number of stripes under one path, which is 65,536.
+    public static let maximumStripes = StripeLayout.maximumCount
 
     /// Creates a striped lock at `path`.
     ///

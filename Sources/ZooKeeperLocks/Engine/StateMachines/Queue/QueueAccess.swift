@@ -86,17 +86,18 @@ enum QueueAccess {
     ///
     /// - Parameters:
     ///   - usedExtraSequenceNumber: Whether the entry's finding had two sequence numbers.
-    ///   - precedesOtherRequests: Whether a caller relies on its next request being executed after the deletion. That
-    ///     is true of a successor in the same session, and of a holder that does not await the release.
+    ///   - hasLocalSuccessor: Whether a contender in the same session is granted the lock without awaiting the response.
+    ///   - isAwaited: Whether the holder waits for the response before it continues.
     static func exit(
         of machine: borrowing QueueMachine, deleting name: String, usedExtraSequenceNumber: Bool = false,
-        precedesOtherRequests: Bool = false
+        hasLocalSuccessor: Bool = false, isAwaited: Bool = true
     ) -> Exit {
         guard let node = machine.firstNode, node.string == name else { return Exit(isGrouped: false) }
         let last = node.sequence.rawValue &+ (usedExtraSequenceNumber ? 1 : 0)
         let isUncontended = machine.isReleasingWithoutContention
+        // A caller that continues without the response relies on its next request being executed after the deletion.
         return Exit(
-            isGrouped: isUncontended && !precedesOtherRequests,
+            isGrouped: isUncontended && isAwaited && !hasLocalSuccessor,
             emptiesThrough: Predictor(machine.policy) == .fastPath ? last : nil)
     }
 }
