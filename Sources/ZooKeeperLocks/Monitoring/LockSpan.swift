@@ -14,8 +14,8 @@ final class LockSpan: Sendable {
     /// Whether the caller of the current wait gets `nil` instead of an error if the lock is unavailable.
     @TaskLocal private static var expectsTimeout = false
 
-    /// This check is faster than looking up the tracer.
-    private static var isTracing: Bool { !(InstrumentationSystem.instrument is NoOpInstrument) }
+    /// Comparing the type is faster than a cast, and than looking up the tracer.
+    private static var isTracing: Bool { type(of: InstrumentationSystem.instrument) != NoOpInstrument.self }
 
     /// Runs a wait whose timeout is an ordinary result, and so does not mark its span as an error.
     static func expectingTimeout<Held: Sendable>(
