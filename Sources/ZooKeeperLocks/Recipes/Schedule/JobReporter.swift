@@ -57,7 +57,7 @@ struct JobReporter: Sendable {
         metrics.countSkipped(count, reason)
         let message: Logger.Message =
             switch reason {
-            case .missed: "a scheduled job missed a period, because no instance was running or its lock was not free"
+            case .missed: "a scheduled job missed a period, because no instance was running or could acquire its lock"
             case .late: "a scheduled job skipped a period, because it is later than maximumLateness allows"
             case .paused: "a scheduled job skipped a period, because it is paused"
             }
