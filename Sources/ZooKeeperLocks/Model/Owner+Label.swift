@@ -7,8 +7,8 @@ extension Owner {
     /// options. Use it to show which request holds a lock, in `zklock ls`, in timeout errors and in the log of a loss.
     ///
     /// ```swift
-    /// try await Owner.withLabel("checkout \(requestID)") {
-    ///     try await orders.withLock("4711") { lease in try await stock.sell(token: lease.fencingToken) }
+    /// try await Owner.withLabel("checkout \(order)") {
+    ///     try await lock.withLock { lease in try await stock.sell(token: lease.fencingToken) }
     /// }
     /// ```
     ///
