@@ -29,6 +29,19 @@ import Testing
         return (Int(response.status.code), try? JSONDecoder().decode(Body.self, from: Data(bytes.readableBytesView)))
     }
 
+    /// Creates a claim and waits until it holds the lock. Each long poll returns when the claim's position changes.
+    private static func hold(
+        _ claims: String, _ body: String
+    ) async throws -> (claim: String, secret: String?, certainFor: Double?) {
+        var state = try #require(try await send(.POST, claims + "?wait=20", body: body).decoded)
+        let (claim, secret) = (try #require(state.claim), state.secret)
+        while state.state == "waiting" {
+            state = try #require(try await send(.GET, "\(claims)/\(claim)?wait=20", secret: secret).decoded)
+        }
+        #expect(state.state == "held")
+        return (claim, secret, state.certainFor)
+    }
+
     @Test func claimRequiresItsSecretAndExpiresWithoutRenewal() async throws {
         try await Example("lock-service").serving(["--port", "0"]) { instances in
             let locks = instances.map { $0 + "/v1/locks/tea" }
@@ -51,22 +64,9 @@ import Testing
 
             // When a holder fails to renew, the next claim gets the lock and the previous holder receives 410.
             let claims = instances.map { $0 + "/v1/locks/coffee/claims" }
-            /// Each long poll returns when the claim's position changes.
-            func hold(_ claims: String, _ body: String) async throws -> (
-                claim: String, secret: String?, certainFor: Double?
-            ) {
-                var state = try #require(try await Self.send(.POST, claims + "?wait=20", body: body).decoded)
-                let (claim, secret) = (try #require(state.claim), state.secret)
-                while state.state == "waiting" {
-                    state = try #require(
-                        try await Self.send(.GET, "\(claims)/\(claim)?wait=20", secret: secret).decoded)
-                }
-                #expect(state.state == "held")
-                return (claim, secret, state.certainFor)
-            }
-            let brief = try await hold(claims[0], #"{"lifetime": 1}"#)
+            let brief = try await Self.hold(claims[0], #"{"lifetime": 1}"#)
             #expect(brief.certainFor ?? 9 <= 1)
-            _ = try await hold(claims[1], "{}")
+            _ = try await Self.hold(claims[1], "{}")
             let late = try await Self.send(.GET, claims[1] + "/" + brief.claim, secret: brief.secret)
             #expect(late.status == 410)
             #expect(late.decoded?.error?.message.contains("not renewed") == true)
@@ -77,8 +77,7 @@ import Testing
     @Test func overlappingLongPollsKeepClaimAlive() async throws {
         try await Example("lock-service").serving(["--port", "0", "--instances", "1"]) { instances in
             let claims = (instances.first ?? "") + "/v1/locks/tea/claims"
-            let holder = try await Self.send(.POST, claims, body: #"{"lifetime": 60}"#)
-            #expect(holder.decoded?.state == "held")
+            _ = try await Self.hold(claims, #"{"lifetime": 60}"#)
             let next = try await Self.send(.POST, claims, body: #"{"lifetime": 2}"#)
             let claim = claims + "/" + (try #require(next.decoded?.claim))
             let secret = next.decoded?.secret
