@@ -6,6 +6,9 @@ import ZooKeeperLocks
 /// Combines the records of the workers, the servers and the database into one history per lock, and checks each
 /// history.
 struct RunChecker {
+    /// How soon after its process resumes a holder must be stopped.
+    private static let reactionTime = Duration.milliseconds(50)
+
     private var histories: [String: LockHistory] = [:]
     /// The pauses of each worker process, keyed by process name.
     private var pauses: [Substring: [Range<ContinuousClock.Instant>]] = [:]
@@ -177,16 +180,21 @@ struct RunChecker {
 
     /// Returns whether a holder was cancelled late only because its whole process was paused.
     func isExcused(_ violation: HistoryVerdict.Violation, on path: String) -> Bool {
-        delayExcludingPauses(violation, on: path).map { $0 < .milliseconds(50) } ?? false
+        delayExcludingPauses(violation, on: path).map { $0 < Self.reactionTime } ?? false
     }
 
     /// Returns the part of a late cancellation's delay during which the holder's process was running. Returns `nil` for
     /// other violations, or if the process was never paused.
+    ///
+    /// A process that resumes just before its lease expires has had no time to react, so its delay counts from then.
     func delayExcludingPauses(_ violation: HistoryVerdict.Violation, on path: String) -> Duration? {
         guard case .lateCancellation(let contender, let delay?) = violation, let stop = end(of: contender, on: path)
         else { return nil }
-        let paused = pauses(of: contender, during: (stop - delay)..<stop)
-        return paused > .zero ? delay - paused - waits[contender.name, default: .zero] : nil
+        let expiry = stop - delay
+        let pausedAfterExpiry = pauses(of: contender, during: expiry..<stop) > .zero
+        let start = pausedAfterExpiry ? expiry : expiry - Self.reactionTime
+        let paused = pauses(of: contender, during: start..<stop)
+        return paused > .zero ? stop - start - paused - waits[contender.name, default: .zero] : nil
     }
 
     /// Returns whether the contenders involved in the violation had finished with the lock before `instant`.
