@@ -178,39 +178,3 @@ extension [UInt8] {
         withUnsafeBytes { body($0.baseAddress?.assumingMemoryBound(to: CChar.self), Int32(count)) }
     }
 }
-
-extension [ACL] {
-    /// Calls `body` with the C representation of this ACL, which is valid only during the call.
-    func withCVector<R>(_ body: (UnsafePointer<ACL_vector>?) -> R) -> R {
-        let vector = self == [.open] ? ACLVector.open : ACLVector(self)
-        return withExtendedLifetime(vector) { withUnsafePointer(to: vector.vector, body) }
-    }
-}
-
-/// The C representation of an ACL.
-///
-/// `@unchecked Sendable`: the memory is immutable.
-final class ACLVector: @unchecked Sendable {
-    /// The open ACL, which is cached because most znodes use it.
-    static let open = ACLVector([.open])
-
-    let vector: ACL_vector
-
-    init(_ entries: [ACL]) {
-        let data = UnsafeMutablePointer<CZooKeeper.ACL>.allocate(capacity: entries.count)
-        for (index, entry) in entries.enumerated() {
-            let id = Id(scheme: strdup(entry.scheme), id: strdup(entry.id))
-            (data + index).initialize(to: CZooKeeper.ACL(perms: entry.permissions.rawValue, id: id))
-        }
-        vector = ACL_vector(count: Int32(entries.count), data: data)
-    }
-
-    deinit {
-        guard let data = vector.data else { return }
-        for index in 0..<Int(vector.count) {
-            free(data[index].id.scheme)
-            free(data[index].id.id)
-        }
-        data.deallocate()
-    }
-}

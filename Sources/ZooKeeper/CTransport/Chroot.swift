@@ -10,6 +10,9 @@ struct Chroot: Hashable, Sendable {
         prefix = path == .root ? "" : path.string
     }
 
+    /// The number of bytes that the chroot adds to a path, at most.
+    var length: Int { prefix.utf8.count }
+
     /// Returns the server-side path, which includes the chroot.
     func full(_ path: NodePath) -> String {
         if prefix.isEmpty { return path.string }

@@ -8,80 +8,100 @@ internal import CZooKeeper
 final class TransactionBuffer: @unchecked Sendable {
     let operations: UnsafeMutablePointer<zoo_op_t>
     let results: UnsafeMutablePointer<zoo_op_result_t>
-    private let stats: UnsafeMutablePointer<CZooKeeper.Stat>
     private let kinds: [Transaction.Operation]
     private let chroot: Chroot
-    /// Contiguous storage for all paths and data.
-    private let bytes: UnsafeMutablePointer<CChar>
-    private var used = 0
-    private var vectors: [(ACLVector, UnsafeMutablePointer<ACL_vector>)] = []
-    /// The buffers that receive the paths of created znodes, by operation index.
-    private var created: [Int: UnsafeMutablePointer<CChar>] = [:]
+    /// Contiguous storage for all paths, data and metadata.
+    private let bytes: UnsafeMutableRawPointer
+    /// Keeps the ACLs of the operations alive.
+    private let vectors: [ACLVector]
 
     /// The space reserved for the sequence number that the server appends, which has up to eleven characters.
-    private static let sequenceSuffixCapacity = 16
+    private static var sequenceSuffixCapacity: Int { 16 }
 
     init(_ kinds: [Transaction.Operation], beneath chroot: Chroot, for c: czk_client) {
         self.kinds = kinds
         self.chroot = chroot
         operations = .allocate(capacity: kinds.count)
         results = .allocate(capacity: kinds.count)
-        stats = .allocate(capacity: kinds.count)
         operations.initialize(repeating: zoo_op_t(), count: kinds.count)
         results.initialize(repeating: zoo_op_result_t(), count: kinds.count)
-        stats.initialize(repeating: CZooKeeper.Stat(), count: kinds.count)
-        let paths = kinds.map { chroot.full($0.path) }
-        bytes = .allocate(capacity: zip(kinds, paths).reduce(0) { $0 + Self.size(of: $1.0, at: $1.1) })
-        for (index, path) in paths.enumerated() { fill(index, kinds[index], at: path, c) }
+        let size = kinds.reduce(0) { $0 + Self.size(of: $1, prefixLength: chroot.length) }
+        bytes = .allocate(byteCount: size, alignment: MemoryLayout<CZooKeeper.Stat>.alignment)
+        var writer = Writer(next: bytes, chroot: chroot)
+        for index in kinds.indices { writer.fill(operations + index, with: kinds[index], c) }
+        vectors = writer.vectors
     }
 
-    /// Returns the number of bytes that an operation needs: for its path, its data and, if it creates a znode, the path
-    /// that the server returns.
-    private static func size(of kind: Transaction.Operation, at path: String) -> Int {
-        let length = path.utf8.count + 1
+    /// Returns the number of bytes that an operation needs: for its path, its data and its result.
+    private static func size(of kind: Transaction.Operation, prefixLength: Int) -> Int {
+        func length(_ path: NodePath) -> Int { prefixLength + path.string.utf8.count + 1 }
         return switch kind {
-        case .create(_, let data, _, _): length + data.count + length + sequenceSuffixCapacity
-        case .set(_, let data, _): length + data.count
-        case .delete, .check: length
+        case .create(let path, let data, _, _): 2 * length(path) + data.count + sequenceSuffixCapacity
+        case .set(let path, let data, _):
+            length(path) + data.count + MemoryLayout<CZooKeeper.Stat>.alignment + MemoryLayout<CZooKeeper.Stat>.stride
+        case .delete(let path, _), .check(let path, _): length(path)
         }
     }
 
-    private func fill(_ index: Int, _ kind: Transaction.Operation, at full: String, _ c: czk_client) {
-        let operation = operations + index
-        let path = full.withBytes { copy($0, padding: 1) }
-        switch kind {
-        case .create(_, let data, let mode, let acl):
-            let capacity = full.utf8.count + 1 + Self.sequenceSuffixCapacity
-            let buffer = copy([], padding: capacity)
-            created[index] = buffer
-            let vector = ACLVector(acl)
-            let pointer = UnsafeMutablePointer<ACL_vector>.allocate(capacity: 1)
-            pointer.initialize(to: vector.vector)
-            vectors.append((vector, pointer))
-            c.zoo_create_op_init(
-                operation, path, copy(data), Int32(data.count), pointer, mode.flags(c), buffer, Int32(capacity))
-        case .delete(_, let version):
-            c.zoo_delete_op_init(operation, path, version ?? -1)
-        case .set(_, let data, let version):
-            c.zoo_set_op_init(operation, path, copy(data), Int32(data.count), version ?? -1, stats + index)
-        case .check(_, let version):
-            c.zoo_check_op_init(operation, path, version ?? -1)
-        }
-    }
+    /// Writes the arguments of one operation after another.
+    private struct Writer {
+        var next: UnsafeMutableRawPointer
+        let chroot: Chroot
+        var vectors: [ACLVector] = []
 
-    private func copy(_ data: [UInt8], padding: Int = 0) -> UnsafeMutablePointer<CChar> {
-        data.withUnsafeBufferPointer { copy($0, padding: padding) }
-    }
-
-    /// Appends `data` to the buffer, followed by `padding` zero bytes, and returns its address.
-    private func copy(_ data: UnsafeBufferPointer<UInt8>, padding: Int) -> UnsafeMutablePointer<CChar> {
-        let start = bytes + used
-        data.withMemoryRebound(to: CChar.self) {
-            if let source = $0.baseAddress { start.initialize(from: source, count: $0.count) }
+        mutating func fill(
+            _ operation: UnsafeMutablePointer<zoo_op_t>, with kind: borrowing Transaction.Operation,
+            _ c: borrowing czk_client
+        ) {
+            switch kind {
+            case .create(let path, let data, let mode, let acl):
+                let capacity = chroot.length + path.string.utf8.count + 1 + sequenceSuffixCapacity
+                c.zoo_create_op_init(
+                    operation, add(path), add(data), Int32(data.count), add(acl), mode.flags(c),
+                    addZeros(capacity), Int32(capacity))
+            case .delete(let path, let version):
+                c.zoo_delete_op_init(operation, add(path), version ?? -1)
+            case .set(let path, let data, let version):
+                c.zoo_set_op_init(operation, add(path), add(data), Int32(data.count), version ?? -1, addStat())
+            case .check(let path, let version):
+                c.zoo_check_op_init(operation, add(path), version ?? -1)
+            }
         }
-        (start + data.count).initialize(repeating: 0, count: padding)
-        used += data.count + padding
-        return start
+
+        private mutating func add(_ path: NodePath) -> UnsafeMutablePointer<CChar> {
+            let start = chroot.full(path).withBytes { add($0) }
+            _ = addZeros(1)
+            return start
+        }
+
+        private mutating func add(_ data: [UInt8]) -> UnsafeMutablePointer<CChar> {
+            data.withUnsafeBufferPointer { add($0) }
+        }
+
+        private mutating func add(_ data: UnsafeBufferPointer<UInt8>) -> UnsafeMutablePointer<CChar> {
+            defer { next += data.count }
+            if let source = data.baseAddress { next.copyMemory(from: source, byteCount: data.count) }
+            return next.bindMemory(to: CChar.self, capacity: data.count)
+        }
+
+        /// The operations of a transaction usually have the same ACL, and then share its C representation.
+        private mutating func add(_ acl: [ACL]) -> UnsafePointer<ACL_vector> {
+            if let last = vectors.last, last.entries == acl { return last.pointer }
+            let vector = ACLVector.of(acl)
+            vectors.append(vector)
+            return vector.pointer
+        }
+
+        private mutating func addZeros(_ count: Int) -> UnsafeMutablePointer<CChar> {
+            defer { next += count }
+            return next.initializeMemory(as: CChar.self, repeating: 0, count: count)
+        }
+
+        private mutating func addStat() -> UnsafeMutablePointer<CZooKeeper.Stat> {
+            let start = next.alignedUp(for: CZooKeeper.Stat.self)
+            next = start + MemoryLayout<CZooKeeper.Stat>.stride
+            return start.initializeMemory(as: CZooKeeper.Stat.self, repeating: CZooKeeper.Stat(), count: 1)
+        }
     }
 
     /// Returns the result of the transaction. Call this after the C client has written the results of the operations.
@@ -97,24 +117,22 @@ final class TransactionBuffer: @unchecked Sendable {
             }
             return .failure(error)
         }
-        return .success(
-            .committed(
-                kinds.enumerated().map { index, kind in
-                    switch kind {
-                    case .create(let path, _, _, _):
-                        .created(created[index].map { chroot.relative(String(cString: $0)) } ?? path)
-                    case .delete: .deleted
-                    case .set: .set(Stat(stats[index]))
-                    case .check: .checked
-                    }
-                }))
+        return .success(.committed(kinds.indices.map(result(ofOperation:))))
+    }
+
+    private func result(ofOperation index: Int) -> Transaction.Result {
+        switch kinds[index] {
+        case .create(let path, _, .persistent, _), .create(let path, _, .ephemeral, _): .created(path)
+        case .create: .created(chroot.relative(String(cString: operations[index].create_op.buf)))
+        case .delete: .deleted
+        case .set: .set(Stat(operations[index].set_op.stat.pointee))
+        case .check: .checked
+        }
     }
 
     deinit {
-        for (_, pointer) in vectors { pointer.deallocate() }
         bytes.deallocate()
         operations.deallocate()
         results.deallocate()
-        stats.deallocate()
     }
 }
