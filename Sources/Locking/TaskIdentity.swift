@@ -1,13 +1,18 @@
 /// The identity of a running task.
 ///
-/// `@unchecked Sendable`: the task's handle is only ever compared, which does not access the task.
-package struct TaskIdentity: @unchecked Sendable {
-    private let task: UnsafeCurrentTask
+/// This is the address that `UnsafeCurrentTask` holds. That type's layout is known only at run time, which would slow
+/// down every access to a value that contains it.
+package struct TaskIdentity: Equatable, Sendable {
+    private let address: UInt
 
-    /// The calling task, or `nil` outside a task. Read this only in an unstructured task, and drop the value before
-    /// that task ends, because the memory of a child task can belong to its parent.
-    package static var current: TaskIdentity? { withUnsafeCurrentTask { $0.map(TaskIdentity.init) } }
+    /// The calling task, or `nil` outside a task. Drop the value before that task ends, because a later task can have
+    /// the same address.
+    package static var current: TaskIdentity? {
+        withUnsafeCurrentTask { task in
+            task.map { withUnsafeBytes(of: $0) { TaskIdentity(address: $0.load(as: UInt.self)) } }
+        }
+    }
 
     /// Whether this is the calling task.
-    package var isCurrent: Bool { withUnsafeCurrentTask { $0 == task } }
+    package var isCurrent: Bool { self == .current }
 }

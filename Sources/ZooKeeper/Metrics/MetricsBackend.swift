@@ -85,7 +85,7 @@ package final class MetricsBackend: Sendable {
     /// The backend of the current task, falling back to the process-wide backend, or `nil` if neither is configured.
     package static var current: MetricsBackend? {
         let factory = MetricsSystem.factory
-        guard !(factory is NOOPMetricsHandler) else { return nil }
+        guard type(of: factory) != NOOPMetricsHandler.self else { return nil }
         let identity = Identity(factory)
         return all.withLock { all in
             if let backend = all[identity]?.backend { return backend }

@@ -50,7 +50,6 @@ package final class Session: Sendable {
         var shutdownDelayCount = 0
         var sweep: (id: TimerThread.ID, due: Uptime)?
         var lease: LeaseRenewal
-        var deferredWork: [@Sendable () -> Void] = []
         /// The listings in flight, keyed by the path of the parent znode.
         var listings: [NodePath: Listing] = [:]
         /// How many of those listings have not been submitted yet.
@@ -84,6 +83,7 @@ package final class Session: Sendable {
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
     package let localHandoff = LocalHandoff()
+    package let deferredWork = DeferredWork()
     /// State that the recipes keep for this session. It must not retain the session.
     package let attachments = Attachments()
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.

@@ -55,7 +55,7 @@ extension BodyRunner {
             var result: R?
             var hasBegun = false
             var lost: LockError?
-            let span = LockSpan("zookeeper.lock.hold", path)
+            let span = LockSpan.start("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
             let stop = addStopHandler { running.cancel() }
             func begin(_ task: () -> Task<Void, any Error>) -> Task<Void, any Error> {
@@ -116,10 +116,10 @@ extension Lease: BodyRunner {
     var client: ZooKeeperClient { contender.client }
 
     func addStopHandler(_ stop: @escaping @Sendable () -> Void) -> BodyStopID {
-        let handler = holder.onLoss { [weak holder, origin, isNested] _ in
+        let handler = holder.onLoss { [self] _ in
             stop()
             // A nested scope counts as part of the outermost body, so only that body is checked for an overrun.
-            if !isNested { holder?.scheduleOverrunCheck(origin: origin) }
+            if !isNested { holder.scheduleOverrunCheck(origin: origin) }
         }
         guard contender.configuration.bodyEndsAtShutdown else { return BodyStopID(lossHandler: handler) }
         let observer = contender.session?.observe { if case .shuttingDown(.draining) = $0 { stop() } }

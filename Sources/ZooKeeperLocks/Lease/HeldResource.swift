@@ -26,7 +26,7 @@ extension HeldResource {
     /// Calls `handler` once when the resource is lost, or immediately if it already has been.
     @discardableResult
     func onLoss(_ handler: @escaping @Sendable (LossReason) -> Void) -> Int {
-        let (key, loss) = withHoldState { $0.add(handler) }
+        let (key, loss) = withHoldState { $0.add(.init(notify: handler)) }
         if let loss { handler(loss) }
         return key
     }

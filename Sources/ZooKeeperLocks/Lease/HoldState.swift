@@ -6,7 +6,9 @@ import ZooKeeper
 /// This value is stored in the holder's own state, under the holder's mutex. Its methods return any work that must be
 /// done outside that mutex; see ``HeldResource``.
 struct HoldState<Event: HoldEvent>: Sendable {
-    typealias LossHandler = @Sendable (LossReason) -> Void
+    // Swift allocates a reabstraction thunk for a bare closure that is stored in a generic container.
+    struct LossHandler: Sendable { let notify: @Sendable (LossReason) -> Void }
+
     typealias Stream = AsyncStream<Event>.Continuation
 
     private(set) var loss: LossReason?
@@ -15,7 +17,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// The latest sticky event, which is replayed to listeners that are added later.
     private(set) var stickyEvent: Event?
     private var streams: [Int: Stream] = [:]
-    private var lossHandlers: [Int: LossHandler] = [:]
+    private var lossHandlers = SmallDictionary<Int, LossHandler>()
     private var releaseHandlers: [(key: Int, handler: @Sendable () -> Void)] = []
     private var lastKey = 0
     private var timers: [TimerThread.ID] = []
@@ -41,7 +43,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
     mutating func removeStream(_ key: Int) -> Stream? { streams.removeValue(forKey: key) }
 
     /// Adds a loss handler. If the resource is already lost, the caller must call the handler itself.
-    mutating func add(_ handler: @escaping LossHandler) -> (key: Int, loss: LossReason?) {
+    mutating func add(_ handler: LossHandler) -> (key: Int, loss: LossReason?) {
         lastKey += 1
         if loss == nil { lossHandlers[lastKey] = handler }
         return (lastKey, loss)
@@ -84,7 +86,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
                 stream.yield(.lost(reason))
                 stream.finish()
             }
-            for handler in handlers { handler(reason) }
+            for handler in handlers { handler.notify(reason) }
         }
     }
 
@@ -92,8 +94,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     mutating func recordLoss(_ reason: LossReason) -> Loss? {
         guard loss == nil, !isReleased else { return nil }
         loss = reason
-        defer { (streams, lossHandlers, hold) = ([:], [:], nil) }
-        return Loss(reason: reason, streams: Array(streams.values), handlers: Array(lossHandlers.values), hold: hold)
+        defer { (streams, lossHandlers, hold) = ([:], SmallDictionary(), nil) }
+        return Loss(reason: reason, streams: Array(streams.values), handlers: lossHandlers.entries.map(\.value), hold: hold)
     }
 
     /// The streams to finish, timers to cancel and handlers to call after a release.

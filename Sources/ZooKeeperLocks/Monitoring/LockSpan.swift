@@ -53,8 +53,9 @@ final class LockSpan: Sendable {
         }
     }
 
-    init?(_ name: String, _ path: NodePath) {
-        guard Self.isTracing else { return nil }
+    static func start(_ name: String, _ path: NodePath) -> LockSpan? { isTracing ? LockSpan(name, path) : nil }
+
+    private init(_ name: String, _ path: NodePath) {
         span = InstrumentationSystem.tracer.startSpan(name)
         span.attributes["zookeeper.lock.path"] = path.string
     }
@@ -97,7 +98,7 @@ final class LockSpan: Sendable {
         try await operation()
     }
 
-    init?(_ name: String, _ path: NodePath) { return nil }
+    static func start(_ name: String, _ path: NodePath) -> LockSpan? { nil }
     func end(_ token: FencingToken) {}
     func end(_ outcome: ObservedWait.Outcome, _ error: LockError) {}
     func end(_ error: (any Error)?) {}

@@ -31,7 +31,7 @@ struct ObservedWait {
     #endif
 
     init(_ lockQueue: LockQueue) {
-        span = LockSpan("zookeeper.lock.wait", lockQueue.path)
+        span = LockSpan.start("zookeeper.lock.wait", lockQueue.path)
         #if MetricsSupport
         observed = lockQueue.metrics.map { metrics in
             let start = Uptime.now

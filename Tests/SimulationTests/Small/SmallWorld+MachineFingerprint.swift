@@ -59,7 +59,7 @@ extension SmallWorld {
             hash.add(machine.replacement.map { $0.isInFlight ? 1 : 2 } ?? 3)
         }
         var sum: UInt64 = 0
-        for (name, removal) in machine.pendingDeletes {
+        for (name, removal) in machine.pendingDeletes.entries {
             var one = hash.fresh
             add(name, to: &one)
             one.add(removal.isInFlight)

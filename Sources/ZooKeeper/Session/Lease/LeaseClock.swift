@@ -139,7 +139,9 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
     /// The earliest quorum write on this connection that no later write has confirmed.
     var firstUnconfirmedWrite: RoundTrip? {
-        quorumWrites.last.flatMap { last in quorumWrites.first { $0.end > last.start.rewound(by: writeSpacing) } }
+        guard let latestConfirmedEnd = quorumWrites.last?.start.rewound(by: writeSpacing) else { return nil }
+        // Search from the end, because a busy session has many confirmed writes and few others.
+        return quorumWrites[(quorumWrites.lastIndex { $0.end <= latestConfirmedEnd }.map { $0 + 1 } ?? 0)...].first
     }
 
     // MARK: Recording events

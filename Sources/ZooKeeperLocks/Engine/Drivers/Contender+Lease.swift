@@ -157,16 +157,7 @@ extension Contender: LeaseHolder {
             state.withLock { $0.expiredAt = end }
         }
         driver.release()
-        // Defer setting the timer. The release usually completes in the meantime, and then needs no timer.
-        session?.scheduleDeferred { [self] in scheduleCleanupTimeout() }
         return true
-    }
-
-    private func scheduleCleanupTimeout() {
-        guard !state.withLock(\.isReleaseComplete) else { return }
-        TimerThread.shared.schedule(at: .now + Self.cleanupTimeout - Session.maximumDeferral) { [weak self] in
-            self?.driver.cleanupTimedOut()
-        }
     }
 
     /// Resumes the callers that are waiting for the release.

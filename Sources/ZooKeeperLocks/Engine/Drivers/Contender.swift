@@ -114,9 +114,8 @@ final class Contender: Sendable {
     }
 
     private func scheduleTimeout(after limit: Duration) {
-        let timer = TimerThread.shared.schedule(at: .now + limit.bounded) { [weak self] in
-            self?.abandonWait(.timedOut)
-        }
+        // The end of the wait cancels the timer. A weak reference would slow down all reference counting of `self`.
+        let timer = TimerThread.shared.schedule(at: .now + limit.bounded) { [self] in abandonWait(.timedOut) }
         let hasOutcome = state.withLock { state in
             state.timer = timer
             return state.outcome != nil

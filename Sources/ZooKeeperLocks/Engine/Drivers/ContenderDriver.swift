@@ -19,6 +19,7 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Resumes callers that have stopped waiting or released the lock, although the cleanup is still in progress.
     func cleanupTimedOut()
 
+    /// Deletes the contender's znodes. Callers wait for that for at most ``Contender/cleanupTimeout``.
     func release()
 
     /// Ends a lease that can no longer be trusted.

@@ -9,6 +9,8 @@ protocol ContenderMachine: Sendable {
 
     var isEnded: Bool { get }
     var subscriptions: Subscriptions { get }
+    /// Empty between events. The driver can store an emptied result here, so that the next event reuses its capacity.
+    var actions: [Action] { get set }
 
     /// - Parameter leaseIsValid: Whether the session's lease has enough time left for a new grant.
     mutating func handle(_ event: Event, leaseIsValid: Bool) -> [Action]

@@ -43,6 +43,13 @@ extension MachineDriver {
         TimerThread.shared.schedule(at: .now + length) { [self] in post(event, of: entry) }
     }
 
+    /// Runs `body` later, unless the contender ends first; see ``DeferredWork``.
+    func scheduleDeferred(at due: Uptime? = nil, _ body: @escaping @Sendable () -> Void) {
+        withCore { core in
+            if let id = core.entry?.session.deferredWork.schedule(at: due, body) { core.deferredWork.add(id) }
+        }
+    }
+
     func position(_ own: QueueMachine.OwnNode, _ view: QueueView, in path: NodePath) -> QueuePosition {
         QueuePosition(
             node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
@@ -67,7 +74,12 @@ extension MachineDriver {
     func attach(_ contender: Contender) { withCore { $0.contender = contender } }
     func abandonWait(_ reason: QueueMachine.ExitReason) { post(.giveUp(reason)) }
     func cleanupTimedOut() { post(.cleanupTimedOut) }
-    func release() { post(.release) }
+
+    func release() {
+        post(.release)
+        scheduleDeferred(at: .now + Contender.cleanupTimeout - DeferredWork.interval) { [self] in cleanupTimedOut() }
+    }
+
     func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }
     var isEnded: Bool { withCore { $0.machine.isEnded } }
 

@@ -31,9 +31,11 @@ extension MachineDriver {
         }
         var taskToResume: UnsafeContinuation<Void, Never>?
         var idleHandlers: [@Sendable () -> Void] = []
-        while let next = work {
+        while var next = work.take() {
             execute(next)
+            next.actions.removeAll(keepingCapacity: true)
             work = withCore { core in
+                if next.actions.capacity > 0 { swap(&core.machine.actions, &next.actions) }
                 guard !core.inbox.isEmpty else {
                     core.isBusy = false
                     // Free the buffer, which would waste memory in each of thousands of waiting contenders.
@@ -58,6 +60,8 @@ extension MachineDriver {
         guard entry == nil || entry === core.entry else { return Work(actions: []) }
         let validity = core.hasFinishedWait ? nil : core.entry?.session.leaseValidity
         let isValid = validity?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
+        // A grant has three actions.
+        core.machine.actions.reserveCapacity(3)
         var work = Work(actions: core.machine.handle(event, leaseIsValid: isValid), entry: core.entry)
         guard core.entry != nil else { return work }
         let subscriptions = core.machine.subscriptions

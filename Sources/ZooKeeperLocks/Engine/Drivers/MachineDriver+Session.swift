@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 /// Enters the queue once in each session, and forwards session events to the machine.
@@ -25,7 +26,7 @@ extension MachineDriver {
         let (previous, previousObserver) = withCore { core in
             defer {
                 (core.entry, core.observer, core.bufferedEvents) = (entry, nil, [])
-                (core.watches, core.listWatches) = (InlineBag(), [:])
+                (core.watches, core.listWatches, core.deferredWork) = (InlineBag(), [:], InlineBag())
             }
             return (core.entry, core.observer)
         }
@@ -36,7 +37,7 @@ extension MachineDriver {
             return core.entry === entry
         }
         guard isCurrent else { return session.removeObserver(observer) }
-        let uuid = lockQueue.policy.naming.identifier(RandomUUID.next())
+        let uuid = lockQueue.policy.naming.identifier(session.services.uuids.withLock { $0.next() })
         post(
             .enter(uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: session)),
             of: entry)
@@ -148,13 +149,14 @@ extension MachineDriver {
         if let reservation = withCore({ $0.reservation.take() }) {
             reservation.session.returnTicket(reservation.ticket)
         }
-        let (contender, entry, observer, sessionWait, watches, listWatches) = withCore { core in
+        let (contender, entry, observer, sessionWait, watches, listWatches, deferredWork) = withCore { core in
             defer {
                 (core.contender, core.entry, core.observer, core.sessionWait) = (nil, nil, nil, nil)
-                (core.watches, core.listWatches) = (InlineBag(), [:])
+                (core.watches, core.listWatches, core.deferredWork) = (InlineBag(), [:], InlineBag())
             }
             return (
-                core.contender, core.entry, core.observer, core.sessionWait, core.watches, core.listWatches.values
+                core.contender, core.entry, core.observer, core.sessionWait, core.watches, core.listWatches.values,
+                core.deferredWork
             )
         }
         if let sessionWait { client.stopWaitingForSession(sessionWait) }
@@ -165,6 +167,7 @@ extension MachineDriver {
         guard let session = entry?.session else { return }
         watches.forEach { session.unsubscribe(from: $0) }
         for watch in listWatches { session.unsubscribe(from: watch) }
+        deferredWork.forEach { session.deferredWork.cancel($0) }
         if let observer { session.removeObserver(observer) }
     }
 }

@@ -39,9 +39,8 @@ extension MachineDriver {
     /// would add a request to the two or three of an acquire and release.
     func watch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
-        entry.session.scheduleDeferred { [weak self] in
-            guard let self, defersWatch(on: name) else { return }
-            setWatch(on: name, queueRequest, in: queue, entry)
+        scheduleDeferred {
+            if entry.driver.defersWatch(on: name) { entry.driver.setWatch(on: name, .watch(name), in: queue, entry) }
         }
     }
 

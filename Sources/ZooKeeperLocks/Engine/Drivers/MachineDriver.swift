@@ -68,6 +68,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// All znode watches requested in this session. They are all kept until the contender ends, because a later watch
     /// on the same znode may not be set yet.
     var watches = InlineBag<WatchID>()
+    /// The work that is cancelled when the contender ends.
+    var deferredWork = InlineBag<DeferredWork.ID>()
     /// The latest watch on each queue's children, keyed by the index of the queue.
     var listWatches: [Int: WatchID] = [:]
     /// The subscriptions that the machine requires, and those that are currently active in the session.

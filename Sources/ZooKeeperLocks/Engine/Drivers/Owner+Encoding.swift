@@ -13,6 +13,9 @@ extension Owner {
         return Array(record.dropFirst(#"{"entered":0"#.utf8.count).dropLast(#","pid":0}"#.utf8.count))
     }()
 
+    /// The `pid` field with its leading comma. The client's threads do not survive a fork, so the ID cannot change.
+    private static let pidField = Array(#","pid":\#(getpid())"#.utf8)
+
     /// Returns the encoded form of ``current(label:payload:takesTurns:)``, or `nil` if the label needs an escape.
     ///
     /// A record is written on every acquire, and `JSONEncoder` would cost more than the rest of the call.
@@ -42,8 +45,7 @@ extension Owner {
                 add(label.utf8)
                 add("\"")
             }
-            add(#","pid":"#)
-            add(Int64(getpid()))
+            add(pidField)
             add(takesTurns ? #","takesTurns":true}"# as StaticString : "}")
         }
     }

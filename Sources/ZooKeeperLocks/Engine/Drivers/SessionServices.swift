@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 /// The drivers that all contenders of one session share. They do not retain the session, which owns them.
@@ -6,6 +7,8 @@ final class SessionServices: Sendable {
     /// each other, and the client can prepare one transaction while the servers execute another.
     let writes = GroupCommitDriver(window: 4)
     let keys = KeyPaths()
+    /// Each session has its own seed, so that copies of one process image do not produce the same names.
+    let uuids = Locked(RandomUUID.Series())
 }
 
 extension Session {

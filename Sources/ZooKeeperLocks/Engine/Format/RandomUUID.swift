@@ -1,30 +1,47 @@
 /// Generates random UUIDs (RFC 9562, version 4) as lowercase strings.
-///
-/// Every acquire needs a UUID. The standard library's generator makes a single system call for it, whereas Foundation's
-/// `UUID` opens, reads and closes a file.
 enum RandomUUID {
-    private static let digits = Array("0123456789abcdef".utf8)
-
+    /// Returns a UUID from the system's generator, which takes two system calls.
     static func next() -> String {
         var generator = SystemRandomNumberGenerator()
         return text(generator.next(), generator.next())
+    }
+
+    /// Derives any number of UUIDs from one random seed, because every acquire needs one.
+    ///
+    /// Each half comes from a SplitMix64 generator. The UUIDs are as unlikely to collide as random ones, but they are
+    /// predictable. That is harmless for the names of znodes, which are not secret.
+    struct Series: Sendable {
+        private var state: (UInt64, UInt64) = (.random(in: 0 ... .max), .random(in: 0 ... .max))
+
+        mutating func next() -> String { text(Self.advance(&state.0), Self.advance(&state.1)) }
+
+        private static func advance(_ state: inout UInt64) -> UInt64 {
+            state &+= 0x9e37_79b9_7f4a_7c15
+            var value = (state ^ state >> 30) &* 0xbf58_476d_1ce4_e5b9
+            value = (value ^ value >> 27) &* 0x94d0_49bb_1331_11eb
+            return value ^ value >> 31
+        }
     }
 
     /// Formats the two 64-bit halves as a UUID, overwriting the version and variant bits.
     static func text(_ first: UInt64, _ last: UInt64) -> String {
         let (first, last) = (first & ~0xf000 | 0x4000, last & ~(0b11 << 62) | 0b10 << 62)
         return String(unsafeUninitializedCapacity: 36) { buffer in
-            var length = 0
-            for nibble in 0..<32 {
-                if nibble == 8 || nibble == 12 || nibble == 16 || nibble == 20 {
-                    buffer[length] = UInt8(ascii: "-")
-                    length += 1
+            func write(_ value: UInt64, to digits: Range<Int>) {
+                var rest = value
+                for index in digits.reversed() {
+                    let digit = UInt8(rest & 0xf)
+                    buffer[index] = digit &+ (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+                    rest >>= 4
                 }
-                let half = nibble < 16 ? first : last
-                buffer[length] = digits[Int(half >> UInt64(60 - 4 * (nibble % 16)) & 0xf)]
-                length += 1
             }
-            return length
+            buffer.initialize(repeating: UInt8(ascii: "-"))
+            write(first >> 32, to: 0..<8)
+            write(first >> 16, to: 9..<13)
+            write(first, to: 14..<18)
+            write(last >> 48, to: 19..<23)
+            write(last, to: 24..<36)
+            return 36
         }
     }
 }

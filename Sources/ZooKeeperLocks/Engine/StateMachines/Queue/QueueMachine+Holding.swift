@@ -45,7 +45,7 @@ extension QueueMachine {
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
         isConnected = false
-        pendingDeletes = [:]
+        pendingDeletes = SmallDictionary()
         watches = Watches()
         hasWaited = false
         touch = nil

@@ -64,7 +64,7 @@ extension QueueMachine {
     /// Handles the listing that was sent together with the delete request.
     mutating func positionRefreshed(_ result: Result<QueueListing, RequestFailure>) {
         guard case .leaving = phase, !hasReportedExit, case .success(let queue) = result,
-            let own = pendingDeletes.keys.first
+            let own = pendingDeletes.entries.first?.key
         else {
             return
         }
@@ -81,15 +81,14 @@ extension QueueMachine {
     }
 
     mutating func retryPendingDeletes() {
-        for name in pendingDeletes.keys.sorted() where pendingDeletes[name]?.isInFlight == false { remove(name) }
+        for name in pendingDeletes.entries.filter({ !$0.value.isInFlight }).map(\.key).sorted() { remove(name) }
     }
 
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard let index = pendingDeletes.index(forKey: name) else { return }
-        let removal = pendingDeletes.values[index]
+        guard let removal = pendingDeletes[name] else { return }
         switch result {
         case .success:
-            pendingDeletes.remove(at: index)
+            pendingDeletes[name] = nil
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
             pendingDeletes[name] = nil

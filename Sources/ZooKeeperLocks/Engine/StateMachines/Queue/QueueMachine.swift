@@ -94,7 +94,7 @@ struct QueueMachine: Sendable {
     /// because a duplicate znode may be deleted while this one remains.
     var firstNode: ContenderName?
     /// The znodes that still have to be deleted, by name.
-    var pendingDeletes: [String: PendingDelete] = [:]
+    var pendingDeletes = SmallDictionary<String, PendingDelete>()
 
     // What is known about the queue and its parent znode.
 
