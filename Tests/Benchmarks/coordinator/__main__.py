@@ -9,14 +9,14 @@ import sys
 import tempfile
 import time
 
-from . import contenders, cost, measure, plots, report, servers, targets, workloads
+from . import contenders, cost, measure, plots, report, servers, targets, warmup, workloads
 from .measure import say
 
 
 def arguments():
     groups = list(dict.fromkeys(workload.group for workload in workloads.ALL))
     parser = argparse.ArgumentParser(prog="Tests/Benchmarks/run", description="This package and its peers, side by side.")
-    parser.add_argument("--quick", action="store_true", help="fewer and smaller rounds, in three to four minutes")
+    parser.add_argument("--quick", action="store_true", help="fewer and smaller rounds, in about five minutes")
     parser.add_argument("--ensemble", action="store_true", help="three servers that sync every write, instead of one that does not")
     parser.add_argument(
         "--round-trip", metavar="TIME", type=duration, default=0,
@@ -102,8 +102,9 @@ def main():
         environment["witness"] = stack.enter_context(contextlib.closing(measure.Witness(environment["zookeeper"].addresses[0])))
         bench = measure.Bench(options.peers, environment, directory, options.quick)
         stack.callback(bench.close)
+        warm_up = None
         if not options.counters:
-            bench.warm_up()
+            warm_up = bench.warm_up()
             began = time.monotonic()
         wanted = [workload for workload in options.workloads if workload.rounds[options.quick]]
         if options.ensemble:
@@ -119,6 +120,7 @@ def main():
             "when": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
             "command": " ".join(["Tests/Benchmarks/run", *sys.argv[1:]]),
             "seconds": round(took),
+            "warm_up": warm_up,
             "machine": report.machine(),
             "versions": {name: server.version for name, server in environment.items() if hasattr(server, "version")},
             "workloads": summary,
@@ -131,6 +133,8 @@ def main():
         stem = os.path.join(options.output, stem)
         files = report.write(stem, document) + plots.draw(summary, stem)
     print(report.table(summary, checks))
+    if warm_up:
+        print(warmup.describe(warm_up))
     say(f"\nmeasured in {took:.0f} s; written: {' '.join(files)}")
     if options.counters:
         failed = [check["target"] for check in checks if not check["met"]]

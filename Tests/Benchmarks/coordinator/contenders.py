@@ -73,7 +73,7 @@ def _build_ours(package=HERE):
 
 
 def _build_earlier(commit):
-    """This package as it was at a commit."""
+    """This package as it was at a commit, with today's contender if that compiles there, and otherwise with its own."""
     number = _run(["git", "-C", HERE, "rev-parse", "--verify", f"{commit}^{{commit}}"]).strip()
     checkout = _built(f"earlier-{number[:12]}")
     if not os.path.exists(os.path.join(checkout, "Package.swift")):
@@ -82,7 +82,14 @@ def _build_earlier(commit):
         _run(["git", "-C", os.path.join(HERE, "..", ".."), "archive", "--output", archive, number])
         _run(["tar", "-xf", archive, "-C", checkout])
         os.remove(archive)
-    return _build_ours(os.path.join(checkout, "Tests", "Benchmarks"))
+    own, current = (os.path.join(checkout, "Tests", name) for name in ("Benchmarks", "CurrentBenchmarks"))
+    shutil.rmtree(os.path.join(current, "Sources"), ignore_errors=True)
+    shutil.copytree(os.path.join(HERE, "Sources"), os.path.join(current, "Sources"))
+    shutil.copy2(os.path.join(HERE, "Package.swift"), current)
+    try:
+        return _build_ours(current)
+    except Missing:
+        return _build_ours(own)
 
 
 def _build_ours_threaded():
@@ -153,6 +160,11 @@ def _build_etcd():
     return _build_go("etcd", "golang-etcd-server-dev")
 
 
+def _build_redis() -> list[str]:
+    install("redis-server")
+    return _build_go("redis", "golang-github-gomodule-redigo-dev")
+
+
 def _build_python(file, *packages):
     install(*packages)
     name, *arguments = file.split()
@@ -193,13 +205,14 @@ _NOT_ZOOKEEPER = "its session does not compare"
 _AS_STRICT = "has no turns within a process: see W6"
 _COUNTED_ONCE = "counted with the build that is recommended"
 _NO_MALLOC = "allocates by other means than malloc, and runs on a machine of its own"
+_TIGHT_LOOP = "the C floors only lock in a tight loop"
 _KNOWN_PATHS = "the C floors only lock paths that they created before the measurement"
-_NO_KEYS = "an earlier commit may not have keyed locks"
 
 
 def _floor(protocol, name=None, on_loop=False, **more):
     cannot = {"W5": _TIMES_ONLY, "W7": _TIMES_ONLY, "W8": "its names and data are shorter than a lock's need be", **more}
-    cannot["W12"] = _KNOWN_PATHS
+    cannot["W12"] = cannot["W9-keys"] = cannot["W9-keys-allocations"] = _KNOWN_PATHS
+    cannot["W1-idle"] = cannot["W9-idle"] = _TIGHT_LOOP
     return Entry(f"floor-{name or protocol}", lambda: _build_floor(protocol, on_loop), cannot=cannot)
 
 
@@ -210,7 +223,7 @@ def _no_queue(name, file, server, *packages, **more):
 
 
 def earlier(commit):
-    return Entry("earlier", lambda: _build_earlier(commit), cannot={"W12": _NO_KEYS})
+    return Entry("earlier", lambda: _build_earlier(commit))
 
 
 OURS = "ours"
@@ -237,7 +250,7 @@ ALL = [
         cannot={"W3a-5000": _DEEP, "W3b-5000": _DEEP, "W9": _NO_MALLOC},
     ),
     Entry("etcd", _build_etcd, "etcd", cannot={"W9": _NO_MALLOC}),
-    _no_queue("redis", "redis_contender.py", "redis", "redis-server", **_NOT_DEEP),
+    Entry("redis", _build_redis, "redis", {"W5": _THREADS, "W8": _NOT_ZOOKEEPER, "W9": _NO_MALLOC, **_NOT_DEEP}),
     _no_queue("mariadb-getlock", "mariadb_contender.py get_lock", "mariadb", "mariadb-server", **_NOT_DEEP),
     _no_queue("mariadb-table", "mariadb_contender.py table", "mariadb", "mariadb-server", **_NOT_DEEP),
 ]

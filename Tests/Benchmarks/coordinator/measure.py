@@ -6,15 +6,15 @@ import re
 import sys
 import time
 
-from . import contenders, processes, workloads
+from . import contenders, figures, processes, warmup, workloads
 
 SESSION_TIMEOUT_MS = 20_000
 # Two ticks of the servers: as little as they agree to.
 CRASH_TIMEOUT_MS = 4_000
 # How long all workloads may take together, in a full run and in a quick one, unless one round of each takes longer.
 ALL_SECONDS = (2400, 150)
-# How long the servers are kept busy before anything is measured.
-WARM_UP_SECONDS = (60, 10)
+# The longest warm-up, in a full run and in a quick one. It ends earlier if the rates are stable.
+WARM_UP_SECONDS = (300, 120)
 # A contender that has taken so long for one workload, in a full run and in a quick one, is left out of its later rounds.
 PATIENCE_SECONDS = (60, 2)
 # How long each contender warms up for a `keys` workload, in a full run and in a quick one.
@@ -31,15 +31,21 @@ class Failed(Exception):
     """A result that cannot be believed."""
 
 
-def check(entry, workload, request, answer, creates):
-    """The work was done, all of it, by one at a time, and in turn; a program that does less is not quick."""
-    expected = {
+def expected_grants(request: dict) -> int:
+    """Returns the number of grants that a request asks for."""
+    return {
         "idle": request.get("locks", 0) + request.get("waiters", 0),
         "cycle": request.get("locks", 1) * request.get("cycles", 0),
+        "revisit": request.get("locks", 1) * request.get("cycles", 0),
         "keys": request.get("tasks", 1) * request.get("cycles", 0),
         "contend": request.get("grants", 0),
         "chain": request.get("depth", 0) + 1,
     }[request["workload"]]
+
+
+def check(entry, workload, request, answer, creates):
+    """The work was done, all of it, by one at a time, and in turn; a program that does less is not quick."""
+    expected = expected_grants(request)
     if answer["grants"] != expected:
         raise Failed(f"{answer['grants']} grants, not {expected}")
     if answer.get("overlaps"):
@@ -145,20 +151,37 @@ class Bench:
             elif (workload.name, entry.name) not in self.problems:
                 yield entry
 
-    def warm_up(self):
-        """Lets the servers, and contenders that do so too, compile what they run most: meanwhile that takes a core of its own."""
-        begin = time.monotonic()
-        request = {"workload": "contend", "contenders": 8, "sessions": 8, "grants": 100}
+    def warm_up(self) -> dict:
+        """Loads the servers and the contenders until their rates are stable, and returns how that went."""
         entries = [entry for entry in self.entries if not entry.missing and entry.server in ("zookeeper", "etcd")]
-        while entries and time.monotonic() - begin < WARM_UP_SECONDS[self.quick]:
+        requests = [
+            {"workload": "contend", "contenders": 8, "sessions": 8, "grants": 100},
+            {"workload": "cycle", "locks": 1, "cycles": 100},
+        ]
+        keys = next(workload for workload in workloads.ALL if workload.name == "W12-64")
+
+        def run_once(entry: contenders.Entry) -> None:
+            for request in requests:
+                self.contender(entry).ask({**request, "path": f"/bench/{entry.name}/warm-up"}, 60)
+
+        def measure_rates() -> dict[str, float]:
+            """Runs every contender, and returns the rates on new keys of those that represent the servers."""
+            rates = {}
             for entry in list(entries):
                 try:
-                    self.contender(entry).ask({**request, "path": f"/bench/{entry.name}/warm-up"}, 60)
-                except processes.ContenderFailed:
+                    run_once(entry)
+                    if entry.name in (contenders.OURS, "etcd"):
+                        answers = [self.lock_keys(entry, keys, keys.requested(self.quick)) for _ in range(3)]
+                        rates[entry.name] = figures.median([keys.figure(answer) for answer in answers])
+                except (processes.ContenderFailed, Failed):
                     # It will say so again when it is measured.
                     self.drop(entry)
                     entries.remove(entry)
-        say(f"warmed up in {time.monotonic() - begin:.0f} s")
+            return rates
+
+        result = warmup.until_stable(measure_rates, WARM_UP_SECONDS[self.quick])
+        say(warmup.describe(result))
+        return result
 
     def run(self, workload, seconds):
         """Measures one workload. When `seconds` are over, after one round at the least, there is no other."""
@@ -313,7 +336,7 @@ class Bench:
                 contender = self.start(entry, f"{entry.name}-W9", environment=environment)
                 counts = []
                 for cycles in (request["cycles"], request["cycles"], 3 * request["cycles"]):
-                    whole = {**request, "cycles": cycles, "path": f"/bench/{entry.name}/W9"}
+                    whole = {**request, "cycles": cycles, "path": f"/bench/{entry.name}/{workload.name}", "omits_times": True}
                     before = self.allocations(path)
                     answer = contender.ask(whole, workload.timeout)
                     check(entry, workload, whole, answer, None)
@@ -321,7 +344,7 @@ class Bench:
                 contender.close()
                 if not counts[0]:
                     raise Failed("no allocation was seen")
-                answers[entry.name] = {"allocations": (counts[2] - counts[1]) / (2 * request["cycles"]), "grants": 1}
+                answers[entry.name] = {"allocations": (counts[2] - counts[1]) / (2 * expected_grants(request)), "grants": 1}
             except (processes.ContenderFailed, contenders.Missing, Failed) as problem:
                 self.fails(workload, entry, problem)
         return answers
@@ -331,7 +354,9 @@ class Bench:
         work costs is counted, here by two processes."""
         answers = {}
         request = workload.requested(self.quick)
-        unit = "cycles" if "cycles" in request else "grants"
+        # A deeper queue would cost more for each waiter, so such a request is repeated instead.
+        unit = next((name for name in ("cycles", "grants") if name in request), None)
+        repeats = request.pop("repeats", 1)
         for entry in self.able(workload):
             try:
                 contenders.install("valgrind")
@@ -343,12 +368,14 @@ class Bench:
                         command=["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null", f"--log-file={log}", *entry.command],
                     )
                     contender = self.start(wrapped, f"{entry.name}-{workload.name}")
-                    whole = {**request, unit: times * request[unit], "path": f"/bench/{entry.name}/{workload.name}"}
-                    answer = contender.ask(whole, workload.timeout)
-                    check(entry, workload, whole, answer, None)
+                    whole = {**request, "path": f"/bench/{entry.name}/{workload.name}", "omits_times": True}
+                    if unit:
+                        whole[unit] *= times
+                    for _ in range(1 if unit else times * repeats):
+                        check(entry, workload, whole, contender.ask(whole, workload.timeout), None)
                     contender.close()
                     counts.append(self.collected(log))
-                answers[entry.name] = {"instructions": (counts[1] - counts[0]) / (3 * request[unit]), "grants": 1}
+                answers[entry.name] = {"instructions": (counts[1] - counts[0]) / (3 * repeats * expected_grants(request)), "grants": 1}
             except (processes.ContenderFailed, contenders.Missing, Failed) as problem:
                 self.fails(workload, entry, problem)
         return answers

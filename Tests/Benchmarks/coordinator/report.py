@@ -4,7 +4,7 @@ import json
 import os
 import platform
 
-from . import contenders, figures, targets
+from . import contenders, figures, targets, warmup
 
 
 def summarise(bench, workloads):
@@ -129,6 +129,8 @@ def markdown(document):
                 f"| {middle:.2f} [{low:.2f} – {high:.2f}] | {'met' if row['met'] else 'not met'} |"
             )
     lines.append("")
+    if document["warm_up"]:
+        lines.append(f"- {warmup.describe(document['warm_up'])}")
     for check in document["across"]:
         lines.append(f"- {check['target']}: {_number(check['value'])}, {'met' if check['met'] else 'not met'}")
     return "\n".join(lines) + "\n"

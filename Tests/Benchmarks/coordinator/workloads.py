@@ -91,6 +91,9 @@ def _locks(count, rounds):
     )
 
 
+# Longer than this package remembers that a lock was uncontended.
+IDLE_MS = 300
+
 # One acquisition in this many goes to a hot key.
 HOT_INTERVAL = 10
 
@@ -115,10 +118,25 @@ def _keys(name, title, tasks, cycles, hot_keys=0):
     )
 
 
+_NEW_KEYS = {"workload": "keys", "tasks": 64, "cycles": 20, "hot_keys": 0, "hot_interval": HOT_INTERVAL}
+
+
+def _instructions(name: str, work: str, request: dict) -> Workload:
+    return Workload(
+        name, "W9", f"W9 instructions for each {work}", request, lambda answer: answer["instructions"], "instructions",
+        (3, 1), warm_up=(0, 0), kind="instructions", timeout=120,
+    )
+
+
 ALL = [
     Workload(
         "W1", "W1", "W1 a free lock: acquire and release", {"workload": "cycle", "locks": 1, "cycles": 400},
         _median, "µs p50", (12, 12), warm_up=(4, 2), scale={"cycles": 120},
+    ),
+    Workload(
+        "W1-idle", "W1-idle", "W1 a free lock that has been idle for 300 ms: acquire and release",
+        {"workload": "revisit", "locks": 60, "cycles": 2, "pause_ms": IDLE_MS},
+        _median, "µs p50", (12, 4), warm_up=(1, 1), scale={"cycles": 1},
     ),
     Workload(
         "W1-background", "W1-background", "W1 with a release in the background, where there is one",
@@ -168,6 +186,13 @@ ALL = [
         also=(("requests", lambda answer: answer["requests"] / answer["grants"]),),
     ),
     Workload(
+        "W8-idle", "W8", "W8 traffic for each acquire and release of a lock that has been idle for 300 ms",
+        # The traffic includes the first use of each lock, which is not among the grants.
+        {"workload": "revisit", "locks": 30, "cycles": 9, "pause_ms": IDLE_MS},
+        lambda answer: answer["bytes"] / (answer["grants"] + 30), "bytes", (3, 1), warm_up=(1, 1), timeout=60,
+        also=(("requests", lambda answer: answer["requests"] / (answer["grants"] + 30)),),
+    ),
+    Workload(
         "W8-100", "W8", "W8 traffic for each acquire and release in a queue of 100, over eight sessions",
         {"workload": "contend", "contenders": 101, "sessions": 8, "grants": 1_000},
         lambda answer: answer["bytes"] / answer["grants"], "bytes", (3, 1), warm_up=(1, 0), timeout=120,
@@ -200,5 +225,15 @@ ALL = [
         "W9-contended", "W9", "W9 instructions for each acquire and release of eight sessions on one lock",
         {"workload": "contend", "contenders": 8, "sessions": 8, "grants": 300},
         lambda answer: answer["instructions"], "instructions", (1, 1), warm_up=(0, 0), kind="instructions", timeout=120,
+    ),
+    _instructions("W9-keys", "withLock on a new key, with 64 tasks", _NEW_KEYS),
+    _instructions("W9-idle", "withLock on an idle lock", {"workload": "revisit", "locks": 200, "cycles": 1, "pause_ms": IDLE_MS}),
+    _instructions(
+        "W9-handover", "acquire, wait and handover in a queue over eight sessions",
+        {"workload": "chain", "depth": 16, "sessions": 8, "round_trips": 0, "settle_ms": 50, "repeats": 6},
+    ),
+    Workload(
+        "W9-keys-allocations", "W9", "W9 allocations for each withLock on a new key, with 64 tasks", _NEW_KEYS,
+        lambda answer: answer["allocations"], "allocations", (2, 1), warm_up=(0, 0), kind="allocations",
     ),
 ]

@@ -45,6 +45,8 @@ public final class CuratorContender {
         switch (request.path("workload").asText()) {
             case "cycle":
                 return cycle(request);
+            case "revisit":
+                return RevisitWorkload.perform(this, request);
             case "keys":
                 return new KeysWorkload(this).perform(request);
             case "contend":

@@ -2,35 +2,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"fmt"
-	"os"
-	"strconv"
-	"sync"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
 )
-
-type request struct {
-	Workload   string  `json:"workload"`
-	Path       string  `json:"path"`
-	Sessions   int     `json:"sessions"`
-	Locks      int     `json:"locks"`
-	Cycles     int     `json:"cycles"`
-	Contenders int     `json:"contenders"`
-	Grants     int     `json:"grants"`
-	Depth      int     `json:"depth"`
-	RoundTrips int     `json:"round_trips"`
-	SettleMS   int     `json:"settle_ms"`
-	Waiters    int     `json:"waiters"`
-	Seconds    float64 `json:"seconds"`
-
-	keysRequest
-}
 
 var (
 	background = context.Background()
@@ -61,98 +38,26 @@ func lease(contender, connections int) *concurrency.Session {
 	return leases[contender]
 }
 
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
+type etcd struct{}
+
+type leaseHolder struct{ *concurrency.Session }
+
+func (etcd) contender(number, sessions int) contender { return leaseHolder{lease(number, sessions)} }
+
+func (etcd) awaitQueue(path string, length int) bool {
+	awaitLength(path, length)
+	return true
 }
 
-// Locks that nobody else wants, over one session.
-func cycle(r request) *answer {
-	if r.Locks == 0 {
-		r.Locks = 1
-	}
-	session := lease(0, 1)
-	times := make([]int64, r.Locks*r.Cycles)
-	var done sync.WaitGroup
-	begin := time.Now()
-	for i := 0; i < r.Locks; i++ {
-		done.Add(1)
-		go func(path string, times []int64) {
-			defer done.Done()
-			for k := range times {
-				start := time.Now()
-				mutex := concurrency.NewMutex(session, path)
-				must(mutex.Lock(background))
-				must(mutex.Unlock(background))
-				times[k] = int64(time.Since(start))
-			}
-		}(fmt.Sprintf("%s-%d", r.Path, i), times[i*r.Cycles:(i+1)*r.Cycles])
-	}
-	done.Wait()
-	return &answer{Grants: len(times), Elapsed: int64(time.Since(begin)), Times: times}
+func (h leaseHolder) acquire(path string) func() {
+	mutex := concurrency.NewMutex(h.Session, path)
+	must(mutex.Lock(background))
+	return func() { must(mutex.Unlock(background)) }
 }
 
-// Goroutines that all want one lock, again and again.
-func contend(r request) *answer {
-	log := newGrantLog(r.Contenders, r.Grants)
-	for i := 0; i < r.Contenders; i++ {
-		lease(i, r.Sessions)
-	}
-	var done sync.WaitGroup
-	begin := time.Now()
-	for i := 0; i < r.Contenders; i++ {
-		done.Add(1)
-		go func(i int, session *concurrency.Session) {
-			defer done.Done()
-			for log.mayBegin() {
-				entered := time.Now()
-				mutex := concurrency.NewMutex(session, r.Path)
-				must(mutex.Lock(background))
-				log.granted(i, -1, entered)
-				log.releases()
-				must(mutex.Unlock(background))
-			}
-		}(i, lease(i, r.Sessions))
-	}
-	done.Wait()
-	return log.answer(time.Since(begin))
-}
-
-// A queue that is released as a chain.
-func chain(r request) *answer {
-	log := newGrantLog(r.Depth+1, r.Depth+1)
-	for i := 0; i <= r.Depth; i++ {
-		lease(i, r.Sessions)
-	}
-	head := concurrency.NewMutex(lease(0, r.Sessions), r.Path)
-	must(head.Lock(background))
-	log.granted(0, 0, time.Now())
-	var done sync.WaitGroup
-	for i := 1; i <= r.Depth; i++ {
-		done.Add(1)
-		go func(i int, session *concurrency.Session) {
-			defer done.Done()
-			entered := time.Now()
-			mutex := concurrency.NewMutex(session, r.Path)
-			must(mutex.Lock(background))
-			log.granted(i, i, entered)
-			for trip := 0; trip < r.RoundTrips; trip++ {
-				_, err := session.Client().Get(background, r.Path)
-				must(err)
-			}
-			log.releases()
-			must(mutex.Unlock(background))
-		}(i, lease(i, r.Sessions))
-		// One by one, so that the order is known.
-		awaitLength(r.Path, i+1)
-	}
-	time.Sleep(time.Duration(r.SettleMS) * time.Millisecond)
-	begin := time.Now()
-	log.releases()
-	must(head.Unlock(background))
-	done.Wait()
-	return log.answer(time.Since(begin))
+func (h leaseHolder) roundTrip(path string) {
+	_, err := h.Client().Get(background, path)
+	must(err)
 }
 
 func awaitLength(path string, length int) {
@@ -166,32 +71,7 @@ func awaitLength(path string, length int) {
 }
 
 func main() {
-	milliseconds, err := strconv.Atoi(os.Args[1])
-	must(err)
-	ttl, servers = milliseconds/1000, os.Args[2:]
-	requests := bufio.NewScanner(os.Stdin)
-	answers := json.NewEncoder(os.Stdout)
-	for requests.Scan() {
-		r := request{SettleMS: 300, Sessions: 8}
-		must(json.Unmarshal(requests.Bytes(), &r))
-		var a *answer
-		switch r.Workload {
-		case "cycle":
-			a = cycle(r)
-		case "keys":
-			a = keys(r)
-		case "contend":
-			a = contend(r)
-		case "chain":
-			a = chain(r)
-		case "idle":
-			a = idle(r)
-		case "hold", "wait":
-			must(concurrency.NewMutex(lease(0, 1), r.Path).Lock(background))
-			a = &answer{Grants: 1}
-		default:
-			a = &answer{Error: "no such workload here"}
-		}
-		must(answers.Encode(a))
-	}
+	timeout, addresses := arguments()
+	ttl, servers = int(timeout.Seconds()), addresses
+	serve(etcd{}, map[string]func(request) *answer{"keys": keys, "idle": idle})
 }

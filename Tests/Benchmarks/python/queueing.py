@@ -17,6 +17,7 @@ class Workloads:
     def all(self):
         return {
             "cycle": self.cycle,
+            "revisit": self.revisit,
             "keys": self.keys,
             "contend": self.contend,
             "chain": self.chain,
@@ -55,6 +56,25 @@ class Workloads:
                 thread.join()
         elapsed = time.perf_counter_ns() - begin
         return {**log.answer(elapsed), "grants": len(times), "times_ns": times}
+
+    def revisit(self, request: dict) -> dict:
+        """Takes each of several free locks once, pauses, and starts again."""
+        library, session = self.library, self.library.session(0)
+
+        def take(number: int) -> int:
+            begin = time.perf_counter_ns()
+            lock = library.lock(session, f"{request['path']}-{number}")
+            lock.acquire()
+            lock.release()
+            return time.perf_counter_ns() - begin
+
+        for number in range(request["locks"]):
+            take(number)
+        times, begin = [], time.perf_counter_ns()
+        for _ in range(request["cycles"]):
+            time.sleep(request["pause_ms"] / 1e3)
+            times += [take(number) for number in range(request["locks"])]
+        return {**GrantLog(1).answer(time.perf_counter_ns() - begin), "grants": len(times), "times_ns": times}
 
     def keys(self, request):
         """Locks a new key in every cycle, or sometimes a hot key, over one session. See `key_name` in the coordinator."""

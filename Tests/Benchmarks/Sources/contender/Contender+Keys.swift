@@ -12,9 +12,9 @@ extension Contender {
         let parent = request.path
         let keyedLock = request.unkeyed == true ? nil : try client.keyedLock(parent)
 
-        @Sendable func acquire(_ key: String) async throws -> Lease {
-            if let keyedLock { return try await keyedLock.acquire(key) }
-            return try await client.lock("\(parent)/\(key)").acquire()
+        @Sendable func withLock(_ key: String, _ body: @Sendable (Lease) -> Void) async throws {
+            if let keyedLock { return try await keyedLock.withLock(key) { body($0) } }
+            try await client.lock("\(parent)/\(key)").withLock { body($0) }
         }
 
         @Sendable func run(task: Int) async throws -> [Int64] {
@@ -25,13 +25,12 @@ extension Contender {
                 let hot = !hotLogs.isEmpty && step % interval == 0 ? step / interval % hotLogs.count : nil
                 let key = hot.map { "hot-\($0)" } ?? "key-\(task * cycles + cycle)"
                 let start = ContinuousClock.now
-                let lease = try await acquire(key)
-                if let hot {
+                try await withLock(key) { lease in
+                    guard let hot else { return }
                     // The log also checks that the key's tokens keep rising when its path is deleted and recreated.
                     hotLogs[hot].granted(lease.fencingToken, to: task, enteredAt: start)
                     hotLogs[hot].recordRelease()
                 }
-                await lease.release()
                 times.append((ContinuousClock.now - start).nanoseconds)
             }
             return times

@@ -20,12 +20,13 @@ struct Contender {
         encoder.keyEncodingStrategy = .convertToSnakeCase
         // The main thread only reads requests. The work runs on the cooperative thread pool, as it would in a service.
         while let line = readLine() {
-            let response: Response
+            var response: Response
             do {
                 let request = try decoder.decode(Request.self, from: Data(line.utf8))
                 response = BlockingResult().value(of: {
                     do { return try await perform(request, sessions) } catch { return Response(error: "\(error)") }
                 })
+                if request.omitsTimes == true { response.timesNs = nil }
             } catch {
                 response = Response(error: "\(error)")
             }
@@ -46,6 +47,7 @@ struct Contender {
     private static func perform(_ request: Request, _ sessions: Sessions) async throws -> Response {
         switch request.workload {
         case .cycle: try await cycle(request, sessions)
+        case .revisit: try await revisit(request, sessions)
         case .keys: try await keys(request, sessions)
         case .contend: try await contend(request, sessions)
         case .chain: try await chain(request, sessions)

@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, keys, contend, chain, idle, hold, wait
+        case cycle, revisit, keys, contend, chain, idle, hold, wait
     }
 
     var workload: Workload
@@ -11,6 +11,7 @@ struct Request: Codable, Sendable {
     var sessions: Int?
     var locks: Int?
     var cycles: Int?
+    var pauseMs: Int?
     var contenders: Int?
     var grants: Int?
     var depth: Int?
@@ -30,6 +31,8 @@ struct Request: Codable, Sendable {
     var hotInterval: Int?
     /// If `true`, each key is locked with a plain lock at `path/key` instead of a keyed lock.
     var unkeyed: Bool?
+    /// If `true`, the response has no times, whose encoding would otherwise count as part of the work.
+    var omitsTimes: Bool?
 
     enum Release: String, Codable {
         case background
