@@ -6,7 +6,7 @@ import Glibc
 /// `@unchecked Sendable`: the memory is immutable.
 final class ACLVector: @unchecked Sendable {
     /// The open ACL, which is cached because most znodes use it.
-    private static let open = ACLVector([.open])
+    private static let open = ACLVector(.sharedOpen)
 
     let entries: [ACL]
     /// Valid for as long as this object exists.

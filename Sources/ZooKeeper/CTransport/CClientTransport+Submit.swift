@@ -81,42 +81,48 @@ extension CClientTransport {
     }
 
     private func call(_ request: Request, on pointer: OpaquePointer, _ id: RequestID) -> Int32 {
+        // Passing a string directly would copy it.
+        endpoint.chroot.full(request.path ?? .root).withCString { call(request, at: $0, on: pointer, id) }
+    }
+
+    private func call(_ request: Request, at path: UnsafePointer<CChar>, on pointer: OpaquePointer, _ id: RequestID)
+        -> Int32
+    {
         let context = UnsafeRawPointer(bitPattern: UInt(id.key))
-        let chroot = endpoint.chroot
         switch request {
-        case .create(let path, let data, let mode, let acl):
+        case .create(_, let data, let mode, let acl):
             return data.withCBytes { bytes, count in
                 acl.withCVector { acl in
                     c.zoo_acreate2_ttl(
-                        pointer, chroot.full(path), bytes, count, acl, mode.flags(c), mode.timeToLive,
+                        pointer, path, bytes, count, acl, mode.flags(c), mode.timeToLive,
                         Callbacks.created, context)
                 }
             }
-        case .delete(let path, let version):
-            return c.zoo_adelete(pointer, chroot.full(path), version ?? -1, Callbacks.done, context)
-        case .get(let path, let watch):
+        case .delete(_, let version):
+            return c.zoo_adelete(pointer, path, version ?? -1, Callbacks.done, context)
+        case .get(_, let watch):
             return c.zoo_awget(
-                pointer, chroot.full(path), watcher(watch), self.context(watch, .data), Callbacks.data, context)
-        case .set(let path, let data, let version):
+                pointer, path, watcher(watch), self.context(watch, .data), Callbacks.data, context)
+        case .set(_, let data, let version):
             return data.withCBytes { bytes, count in
-                c.zoo_aset(pointer, chroot.full(path), bytes, count, version ?? -1, Callbacks.stat, context)
+                c.zoo_aset(pointer, path, bytes, count, version ?? -1, Callbacks.stat, context)
             }
-        case .exists(let path, let watch):
+        case .exists(_, let watch):
             return c.zoo_awexists(
-                pointer, chroot.full(path), watcher(watch), self.context(watch, .exists), Callbacks.stat, context)
-        case .children(let path, let watch):
+                pointer, path, watcher(watch), self.context(watch, .exists), Callbacks.stat, context)
+        case .children(_, let watch):
             return c.zoo_awget_children2(
-                pointer, chroot.full(path), watcher(watch), self.context(watch, .children), Callbacks.children, context)
-        case .getACL(let path):
-            return c.zoo_aget_acl(pointer, chroot.full(path), Callbacks.acl, context)
-        case .setACL(let path, let acl, let version):
+                pointer, path, watcher(watch), self.context(watch, .children), Callbacks.children, context)
+        case .getACL:
+            return c.zoo_aget_acl(pointer, path, Callbacks.acl, context)
+        case .setACL(_, let acl, let version):
             return acl.withCVector { acl in
                 c.zoo_aset_acl(
-                    pointer, chroot.full(path), version ?? -1, UnsafeMutablePointer(mutating: acl), Callbacks.done,
+                    pointer, path, version ?? -1, UnsafeMutablePointer(mutating: acl), Callbacks.done,
                     context)
             }
-        case .sync(let path):
-            return c.zoo_async(pointer, chroot.full(path), Callbacks.synced, context)
+        case .sync:
+            return c.zoo_async(pointer, path, Callbacks.synced, context)
         case .authenticate(let credential):
             let status = credential.data.withCBytes { bytes, count in
                 c.zoo_add_auth(pointer, credential.scheme, bytes, count, Callbacks.done, context)
@@ -124,7 +130,7 @@ extension CClientTransport {
             // The connection was lost. The C client keeps the credential and completes the request after it reconnects.
             return status == ZMARSHALLINGERROR.rawValue ? ZOK.rawValue : status
         case .commit(let operations):
-            let buffer = TransactionBuffer(operations, beneath: chroot, for: c)
+            let buffer = TransactionBuffer(operations, beneath: endpoint.chroot, for: c)
             inbox.transactions.withLock { $0[id.key] = buffer }
             let status = unlessSessionEnded(pointer) {
                 c.zoo_amulti(

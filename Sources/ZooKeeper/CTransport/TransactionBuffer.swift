@@ -28,7 +28,10 @@ final class TransactionBuffer: @unchecked Sendable {
         let size = kinds.reduce(0) { $0 + Self.size(of: $1, prefixLength: chroot.length) }
         bytes = .allocate(byteCount: size, alignment: MemoryLayout<CZooKeeper.Stat>.alignment)
         var writer = Writer(next: bytes, chroot: chroot)
-        for index in kinds.indices { writer.fill(operations + index, with: kinds[index], c) }
+        // Iterating over the array would copy each operation.
+        kinds.withUnsafeBufferPointer { [operations] kinds in
+            for index in kinds.indices { writer.fill(operations + index, with: kinds[index], c) }
+        }
         vectors = writer.vectors
     }
 

@@ -31,23 +31,27 @@ extension Request {
 
     private static func validationError(_ operations: [Transaction.Operation], prefixLength: Int) -> ZooKeeperError? {
         var total = 0
-        for (index, operation) in operations.enumerated() {
+        func count(_ path: NodePath) { total += prefixLength + path.string.utf8.count + 64 }
+        for index in operations.indices {
             let error: ZooKeeperError?
-            switch operation {
+            switch operations[index] {
             case .create(let path, let data, let mode, let acl):
+                count(path)
                 total += data.count + size(of: acl)
                 error =
                     validationError(path, inTransaction: mode)
                     ?? validationError("commit", path, data: data, mode: mode, acl: acl)
             case .set(let path, let data, _):
+                count(path)
                 total += data.count
                 error = validationError("commit", path, data: data)
             case .delete(let path, _):
+                count(path)
                 error = validationError("commit", deleting: path)
-            case .check:
+            case .check(let path, _):
+                count(path)
                 error = nil
             }
-            total += prefixLength + operation.path.string.utf8.count + 64
             if var error {
                 error.failedOperation = index
                 return error
@@ -81,7 +85,7 @@ extension Request {
     }
 
     private static func validationError(
-        _ operation: String, _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL] = [.open]
+        _ operation: String, _ path: NodePath, data: [UInt8], mode: CreateMode = .persistent, acl: [ACL] = .sharedOpen
     ) -> ZooKeeperError? {
         guard data.count <= maximumDataLength else {
             return ZooKeeperError(
@@ -100,7 +104,7 @@ extension Request {
                 detail: "data and ACL total \(size) bytes, which exceeds the limit of \(maximumDataLength) bytes")
         }
         // Skip validation for the default ACL, which most lock requests use and which is known to be valid.
-        if acl != [.open], let detail = acl.lazy.compactMap(\.validationError).first {
+        if acl != .sharedOpen, let detail = acl.lazy.compactMap(\.validationError).first {
             return ZooKeeperError(.invalidACL, operation: operation, path: path, detail: detail)
         }
         switch mode {
@@ -118,6 +122,6 @@ extension Request {
 
     /// Returns the number of bytes that an ACL adds to the packet. The default ACL, a single short entry, counts as 0.
     private static func size(of acl: [ACL]) -> Int {
-        acl == [.open] ? 0 : acl.reduce(0) { $0 + 12 + $1.scheme.utf8.count + $1.id.utf8.count }
+        acl == .sharedOpen ? 0 : acl.reduce(0) { $0 + 12 + $1.scheme.utf8.count + $1.id.utf8.count }
     }
 }

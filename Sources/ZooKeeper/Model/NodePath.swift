@@ -56,20 +56,8 @@ public struct NodePath: Hashable, Sendable {
     /// Returns the path of the child called `name` without validating the name. The name must be a constant or come
     /// from a server.
     package func appending(unchecked name: String) -> NodePath {
-        string.withBytes { parent in
-            name.withBytes { name in
-                // The root path already ends with a slash.
-                let slash = parent.count > 1 ? 1 : 0
-                let count = parent.count + slash + name.count
-                let path = String(unsafeUninitializedCapacity: count) { path in
-                    _ = path.initialize(fromContentsOf: parent)
-                    if slash > 0 { path.initializeElement(at: parent.count, to: UInt8(ascii: "/")) }
-                    _ = path[(parent.count + slash)...].initialize(fromContentsOf: name)
-                    return count
-                }
-                return NodePath(unchecked: path)
-            }
-        }
+        // The root path already ends with a slash.
+        NodePath(unchecked: String(joining: string, string.utf8.count > 1 ? "/" : "", name))
     }
 
     private var lastSlash: String.Index {

@@ -248,7 +248,7 @@ extension Session {
             guard deadline < sweep.due else { return }
             TimerThread.shared.cancel(sweep.id)
         }
-        let id = TimerThread.shared.schedule(at: deadline.instant) { [weak self] in self?.sweepOverdue() }
+        let id = TimerThread.shared.schedule(at: deadline.instant) { [reference] in reference.session?.sweepOverdue() }
         core.sweep = (id, deadline)
     }
 

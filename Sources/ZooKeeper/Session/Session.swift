@@ -88,6 +88,7 @@ package final class Session: Sendable {
     package let attachments = Attachments()
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateConnectionEvent = Latch()
+    let reference = SessionReference()
     /// Resolved when the C handle is closed.
     let closed = Promise<Void>()
 
@@ -117,8 +118,9 @@ package final class Session: Sendable {
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
                 lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength),
                 admission: AdmissionQueue(limit: ephemeralLimit)))
-        _ = observe { [weak self] event in
-            if let self { observer(self, event) }
+        reference.session = self
+        _ = observe { [reference] event in
+            if let session = reference.session { observer(session, event) }
         }
         // Parked requests are sent in order, so the credentials precede every other request. There is no need to wait
         // for the responses, because a rejected credential ends the session. The credentials have no deadline because
@@ -135,6 +137,7 @@ package final class Session: Sendable {
             try transport.open(timeout: timeout, for: self)
         } catch {
             transport.close()
+            reference.session = nil
             closed.resolve(())
             throw error
         }
@@ -256,6 +259,7 @@ package final class Session: Sendable {
         DetachedThread.startOrBorrow("zk-close") { [self] in
             if ended.awaitsReconnect { lateConnectionEvent.wait(atMost: .seconds(1)) }
             transport.close()
+            reference.session = nil
             closed.resolve(())
         }
         return true

@@ -35,7 +35,9 @@ package struct SlotArray<Value> {
 
     /// Removes and returns the value, if the key is still valid.
     package mutating func remove(_ key: UInt64) -> Value? {
-        guard let index = index(of: key), let value = slots[index].value.take() else { return nil }
+        guard let index = index(of: key), slots[index].value != nil else { return nil }
+        var value: Value?
+        swap(&value, &slots[index].value)
         release(index)
         return value
     }
@@ -50,10 +52,10 @@ package struct SlotArray<Value> {
 
     /// Changes the value in place, if the key is still valid.
     mutating func change(_ key: UInt64, _ body: (inout Value) -> Void) {
-        // Move the value out of its slot while modifying it, to avoid copy-on-write of its arrays and dictionaries.
-        guard let index = index(of: key), var value = slots[index].value.take() else { return }
-        body(&value)
-        slots[index].value = value
+        // Unwrapping in place avoids a copy of the value, and copy-on-write of its arrays and dictionaries.
+        guard let index = index(of: key) else { return }
+        // swift-format-ignore: NeverForceUnwrap
+        if slots[index].value != nil { body(&slots[index].value!) }
     }
 
     /// Removes and returns all values that meet `condition`.
@@ -62,6 +64,7 @@ package struct SlotArray<Value> {
         for index in slots.indices {
             guard let value = slots[index].value, condition(value) else { continue }
             removed.append(value)
+            slots[index].value = nil
             release(index)
         }
         return removed
@@ -90,8 +93,8 @@ package struct SlotArray<Value> {
         return index
     }
 
+    /// Frees a slot whose value has been removed.
     private mutating func release(_ index: Int) {
-        slots[index].value = nil
         slots[index].generation = (slots[index].generation &+ 1) & Self.mask
         free.append(UInt32(index))
     }

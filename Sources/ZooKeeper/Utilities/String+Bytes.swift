@@ -8,12 +8,21 @@ import Darwin
 /// distinguishes znode names by their bytes.
 extension String {
     func hasSameBytes(as other: String) -> Bool {
-        withBytes { left in
-            other.withBytes { right in
-                guard left.count == right.count else { return false }
-                guard let first = left.baseAddress, let second = right.baseAddress else { return true }
-                return memcmp(first, second, left.count) == 0
+        utf8.count == other.utf8.count
+            && withBytes { left in
+                other.withBytes { right in
+                    guard let first = left.baseAddress, let second = right.baseAddress else { return true }
+                    return memcmp(first, second, left.count) == 0
+                }
             }
+    }
+
+    /// Concatenates three strings with one allocation, which neither `+` nor an interpolation does.
+    package init(joining first: String, _ second: String, _ third: String) {
+        self.init(unsafeUninitializedCapacity: first.utf8.count + second.utf8.count + third.utf8.count) { buffer in
+            var end = first.withBytes { buffer.initialize(fromContentsOf: $0) }
+            end = second.withBytes { buffer[end...].initialize(fromContentsOf: $0) }
+            return third.withBytes { buffer[end...].initialize(fromContentsOf: $0) }
         }
     }
 

@@ -78,7 +78,7 @@ struct TimerHeap<Value> {
         var index = start
         while true {
             var least = index
-            for child in [2 * index + 1, 2 * index + 2] where child < heap.count && precedes(child, least) {
+            for child in 2 * index + 1...2 * index + 2 where child < heap.count && precedes(child, least) {
                 least = child
             }
             guard least != index else { return }

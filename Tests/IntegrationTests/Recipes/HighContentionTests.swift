@@ -158,7 +158,7 @@ import ZooKeeperTestKit
                     let lease = try await acquire(client)
                     // A permit holder defers the watch on its own znode. Wait for it, since its event is subtracted
                     // below.
-                    try await Task.sleep(for: kind == .mutex ? .milliseconds(5) : DeferredWork.interval * 2)
+                    try await Task.sleep(for: kind == .mutex ? .milliseconds(5) : DeferredWork.interval * 4)
                     await lease.release()
                     released.append(true)
                 }

@@ -20,8 +20,8 @@ extension SessionKeeper {
     ///
     /// - Parameter epoch: The number of the connection that was lost.
     func scheduleProbe(_ session: Session, epoch: UInt64) {
-        TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, weak session] in
-            guard let self, let session, session.hasLostConnection(epoch) else { return }
+        TimerThread.shared.schedule(at: .now + Self.probeDelay(session)) { [weak self, reference = session.reference] in
+            guard let self, let session = reference.session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-probe") { self.openProbe(for: session, epoch) }
         }
     }

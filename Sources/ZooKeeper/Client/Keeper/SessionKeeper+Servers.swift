@@ -96,8 +96,9 @@ extension SessionKeeper {
     func scheduleDNSRefresh(_ session: Session, epoch: UInt64) {
         // An in-memory ensemble has no addresses.
         guard session.transport.network != nil else { return }
-        TimerThread.shared.schedule(at: .now + max(.seconds(1), session.timeout / 6)) { [weak self, weak session] in
-            guard let self, let session, session.hasLostConnection(epoch) else { return }
+        TimerThread.shared.schedule(at: .now + max(.seconds(1), session.timeout / 6)) {
+            [weak self, reference = session.reference] in
+            guard let self, let session = reference.session, session.hasLostConnection(epoch) else { return }
             DetachedThread.start("zk-resolve") {
                 let servers = self.servers
                 let resolution = Resolution(servers.servers, self.lookups)
@@ -111,8 +112,8 @@ extension SessionKeeper {
     /// Gives `session` the addresses that `resolution` has found, and those that it finds later.
     func follow(_ resolution: Resolution, of servers: ConnectString, for session: Session, epoch: UInt64) {
         guard session.transport.network != nil else { return }
-        resolution.follow { [weak self, weak session] resolution in
-            guard let self, let session else { return }
+        resolution.follow { [weak self, reference = session.reference] resolution in
+            guard let self, let session = reference.session else { return }
             updates.withLock { _ in
                 // An update may have replaced the server list during a slow lookup.
                 guard self.servers == servers else { return }

@@ -22,9 +22,7 @@ package enum ServiceShutdown {
         onShutdown handler: @escaping @Sendable () -> Void
     ) async {
         #if ServiceLifecycleSupport
-        await withGracefulShutdownHandler(isolation: isolation) {
-            await operation()
-        } onGracefulShutdown: {
+        await withGracefulShutdownHandler(isolation: isolation, operation: operation) {
             // Run the handler on the timer thread, because the service group holds its own mutex during this callback.
             TimerThread.shared.schedule(at: .now, handler)
         }

@@ -145,8 +145,8 @@ extension Session {
         guard core.admission.queuedCount > 0, !core.admissionDriver.isCheckScheduled else { return }
         core.admissionDriver.isCheckScheduled = true
         let arrival = core.admission.lastArrival
-        TimerThread.shared.schedule(at: .now + Self.backlogCheckInterval) { [weak self] in
-            self?.checkBacklog(upTo: arrival)
+        TimerThread.shared.schedule(at: .now + Self.backlogCheckInterval) { [reference] in
+            reference.session?.checkBacklog(upTo: arrival)
         }
     }
 

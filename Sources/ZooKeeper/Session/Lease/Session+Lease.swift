@@ -60,7 +60,7 @@ extension Session {
         }
         core.lease.timersSet += 1
         let number = core.lease.timersSet
-        let id = TimerThread.shared.schedule(at: due.instant) { [weak self] in self?.renewLease(number) }
+        let id = TimerThread.shared.schedule(at: due.instant) { [reference] in reference.session?.renewLease(number) }
         core.lease.timer = (id, due, number)
     }
 
@@ -119,8 +119,8 @@ extension Session {
 
     /// Checks whether a znode has been deleted when the client lacks permission to read it, and so cannot watch it.
     private func checkExistence(of monitoredNode: (id: MonitoredNodeID, node: NodePath)) {
-        submit(.commit([.check(monitoredNode.node, version: nil)]), deadline: .now + timeout) { [weak self] result in
-            guard let self, case .failure(let failure) = result, failure.code == .noNode else { return }
+        submit(.commit([.check(monitoredNode.node, version: nil)]), deadline: .now + timeout) { [self] result in
+            guard case .failure(let failure) = result, failure.code == .noNode else { return }
             core.withLock { $0.lease.remove(monitoredNode.id) }?.onEnd?(.nodeDeleted)
         }
     }
@@ -129,8 +129,8 @@ extension Session {
         // If the client cannot read any of the znodes, check a parent instead, which at least verifies that the session
         // exists. Every contender has permission to read the parent.
         let nodes = monitored.isEmpty ? [core.withLock(\.lease.anyParent)] : monitored.map(\.node)
-        submit(.commit(nodes.map { .check($0, version: nil) }), deadline: .now + timeout) { [weak self] result in
-            self?.handleHeartbeatResult(monitored, result)
+        submit(.commit(nodes.map { .check($0, version: nil) }), deadline: .now + timeout) { [self] result in
+            handleHeartbeatResult(monitored, result)
         }
     }
 

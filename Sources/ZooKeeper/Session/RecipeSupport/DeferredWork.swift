@@ -7,28 +7,29 @@ import Locking
 package final class DeferredWork: Sendable {
     package struct ID: Sendable { fileprivate let key: UInt64 }
 
-    /// The longest time by which an item may be late.
-    package static let interval = Duration.milliseconds(50)
+    /// The time between two runs of the timer.
+    package static let interval = Duration.milliseconds(25)
 
     private struct Item {
-        /// `nil` if the item runs when the timer next fires.
-        var due: Uptime?
+        /// The number of the timer's run from which the item is due.
+        var due: UInt64
         var body: @Sendable () -> Void
     }
 
     private struct State {
         var items = SlotArray<Item>()
         var hasTimer = false
+        var runCount: UInt64 = 0
     }
 
     private let state = Locked(State())
 
-    /// Runs `body` on the timer thread, within ``interval`` after `due`, or from now if `due` is `nil`.
+    /// Runs `body` on the timer thread after at least this many intervals, and at most one more.
     @discardableResult
-    package func schedule(at due: Uptime? = nil, _ body: @escaping @Sendable () -> Void) -> ID {
+    package func schedule(afterIntervals count: UInt64 = 1, _ body: @escaping @Sendable () -> Void) -> ID {
         let (key, needsTimer) = state.withLock { state in
             defer { state.hasTimer = true }
-            return (state.items.insert(Item(due: due, body: body)), !state.hasTimer)
+            return (state.items.insert(Item(due: state.runCount + count + 1, body: body)), !state.hasTimer)
         }
         if needsTimer { scheduleTimer() }
         return ID(key: key)
@@ -46,9 +47,9 @@ package final class DeferredWork: Sendable {
     }
 
     private func runDueItems() {
-        let now = Uptime.now
         let (items, needsTimer) = state.withLock { state in
-            let items = state.items.removeAll { $0.due.map { $0 <= now } ?? true }
+            state.runCount += 1
+            let items = state.items.removeAll { [count = state.runCount] in $0.due <= count }
             state.hasTimer = state.items.count > 0
             return (items, state.hasTimer)
         }

@@ -102,14 +102,15 @@ extension Session {
     }
 
     private func watchParent(_ path: NodePath, _ attempt: Int, _ deadline: ContinuousClock.Instant) {
-        let watch = try? reserveWatch(on: path, by: .get) { [weak self] _ in self?.stopWatching(path, attempt) }
+        let watch = try? reserveWatch(on: path, by: .get) { [reference] _ in
+            reference.session?.stopWatching(path, attempt)
+        }
         core.withLock { core in
             core.fastPaths.watched += 1
             core.fastPaths.entries[path]?.watch = watch
         }
         guard let watch else { return stopWatching(path, attempt) }
-        submit(.get(path, watch: watch), deadline: deadline) { [weak self] result in
-            guard let self else { return }
+        submit(.get(path, watch: watch), deadline: deadline) { [self] result in
             if case .success = result {
                 core.withLock { $0.fastPaths.entries[path]?.fastPath.recordWatchSet(attempt) }
             } else {

@@ -47,10 +47,12 @@ final class Contender: Sendable {
         /// Ends the wait when the timeout expires.
         var timer: TimerThread.ID?
         var outcome: Outcome?
+        /// The session of the grant. The checks of a lease read it often, and would otherwise copy the whole outcome.
+        var session: Session?
         var holdState = HoldState<LeaseEvent>()
         var downgrade: Promise<Result<Void, RequestFailure>>?
         /// The callers that are waiting for the release.
-        var releaseWaiters: [UnsafeContinuation<Void, Never>] = []
+        var releaseWaiters = InlineBag<UnsafeContinuation<Void, Never>>()
         /// Whether callers of `release()` can stop waiting.
         var isReleaseComplete = false
         var releaseMode = ReleaseMode.undecided
@@ -90,6 +92,8 @@ final class Contender: Sendable {
 
     /// How long a caller that stops waiting or releases the lock waits for the cleanup while the client is connected.
     static let cleanupTimeout = Duration.seconds(1)
+    /// The same limit for ``DeferredWork``, which may add one interval.
+    static let cleanupIntervals = UInt64(cleanupTimeout / DeferredWork.interval) - 1
 
     var client: ZooKeeperClient { lockQueue.client }
     var path: NodePath { lockQueue.path }
@@ -143,6 +147,7 @@ final class Contender: Sendable {
             state -> (Bool, UnsafeContinuation<Void, Never>?, TimerThread.ID?) in
             guard state.outcome == nil else { return (false, nil, nil) }
             state.outcome = outcome
+            if case .granted(let grant) = outcome { state.session = grant.session }
             defer { (state.waiter, state.timer) = (nil, nil) }
             return (true, state.waiter, state.timer)
         }

@@ -44,9 +44,10 @@ extension MachineDriver {
     }
 
     /// Runs `body` later, unless the contender ends first; see ``DeferredWork``.
-    func scheduleDeferred(at due: Uptime? = nil, _ body: @escaping @Sendable () -> Void) {
+    func scheduleDeferred(afterIntervals count: UInt64 = 1, _ body: @escaping @Sendable () -> Void) {
         withCore { core in
-            if let id = core.entry?.session.deferredWork.schedule(at: due, body) { core.deferredWork.add(id) }
+            guard let work = core.entry?.session.deferredWork else { return }
+            core.deferredWork.add(work.schedule(afterIntervals: count, body))
         }
     }
 
@@ -77,7 +78,7 @@ extension MachineDriver {
 
     func release() {
         post(.release)
-        scheduleDeferred(at: .now + Contender.cleanupTimeout - DeferredWork.interval) { [self] in cleanupTimedOut() }
+        scheduleDeferred(afterIntervals: Contender.cleanupIntervals) { [self] in cleanupTimedOut() }
     }
 
     func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }

@@ -1,6 +1,4 @@
-import ZooKeeper
-
 extension [ACL] {
     /// All locks share this array, because a process can have as many lock values as waiting tasks.
-    static let sharedOpen: [ACL] = [.open]
+    package static let sharedOpen: [ACL] = [.open]
 }

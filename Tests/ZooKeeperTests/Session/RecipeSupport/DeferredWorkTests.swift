@@ -1,0 +1,27 @@
+import Locking
+import Testing
+
+@testable import ZooKeeper
+
+@Suite struct DeferredWorkTests {
+    @Test func itemRunsNoEarlierThanItsIntervalsEvenIfTheTimerIsAlreadyRunning() async {
+        let (work, ran) = (DeferredWork(), Promise<Duration>())
+        let keeper = work.schedule(afterIntervals: 100_000) {}
+        defer { work.cancel(keeper) }
+        work.schedule {
+            let start = ContinuousClock.now
+            work.schedule(afterIntervals: 3) { ran.resolve(.now - start) }
+        }
+        #expect(await ran.value() >= DeferredWork.interval * 3)
+    }
+
+    @Test func cancelledItemDoesNotRun() async {
+        let (work, finished) = (DeferredWork(), Promise<Bool>())
+        // On the timer thread, the item cannot become due before it is cancelled.
+        work.schedule {
+            work.cancel(work.schedule { finished.resolve(false) })
+            work.schedule(afterIntervals: 2) { finished.resolve(true) }
+        }
+        #expect(await finished.value())
+    }
+}
