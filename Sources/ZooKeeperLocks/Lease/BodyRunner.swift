@@ -53,8 +53,8 @@ extension BodyRunner {
         // The task is awaited on every path, so the body does not outlive this call.
         try await withoutActuallyEscaping(body) { body in
             var result: R?
-            var hasBegun = false
-            var lost: LockError?
+            // One variable, because each that the task captures needs an allocation.
+            var progress: (hasBegun: Bool, lost: LockError?) = (false, nil)
             let span = LockSpan.start("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
             let stop = addStopHandler { running.cancel() }
@@ -70,11 +70,11 @@ extension BodyRunner {
                     defer { running.end() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
-                    lost = lossError(.running)
-                    guard lost == nil else { return }
-                    hasBegun = true
+                    progress.lost = lossError(.running)
+                    guard progress.lost == nil else { return }
+                    progress.hasBegun = true
                     // The body ends here, but nested scopes that joined the lease may still be running.
-                    defer { lost = lossError(scope == nil ? .ended : .running) }
+                    defer { progress.lost = lossError(scope == nil ? .ended : .running) }
                     result = try await body(self)
                 }
             }
@@ -94,13 +94,13 @@ extension BodyRunner {
             if let scope {
                 await scope.end()
                 let finalLoss = lossError(.ended)
-                lost = lost ?? finalLoss
+                progress.lost = progress.lost ?? finalLoss
             }
             removeStopHandler(stop)
-            span?.end(ended.hasOwnError ? ended.error : lost)
-            await release(after: !hasBegun ? .notStarted : result == nil ? .failed : .finished)
+            span?.end(ended.hasOwnError ? ended.error : progress.lost)
+            await release(after: !progress.hasBegun ? .notStarted : result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
-            if let lost, !ended.hasOwnError { throw lost }
+            if let lost = progress.lost, !ended.hasOwnError { throw lost }
             try ended.get()
             guard let result else { throw LockError.cancelled(path) }
             return result

@@ -95,7 +95,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
         guard loss == nil, !isReleased else { return nil }
         loss = reason
         defer { (streams, lossHandlers, hold) = ([:], SmallDictionary(), nil) }
-        return Loss(reason: reason, streams: Array(streams.values), handlers: lossHandlers.entries.map(\.value), hold: hold)
+        return Loss(
+            reason: reason, streams: Array(streams.values), handlers: lossHandlers.entries.map(\.value), hold: hold)
     }
 
     /// The streams to finish, timers to cancel and handlers to call after a release.

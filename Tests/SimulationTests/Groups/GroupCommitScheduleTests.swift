@@ -21,6 +21,7 @@ extension SimulationTests {
         @Test func schedulesKeepExclusionAndTokenOrderAndLeaveNothingBehind() async {
             let seeds = Budget.seed.map { $0..<$0 + 1 } ?? Budget.seeds ?? 1..<(Budget.isFull ? 50_001 : 201)
             var (grants, fastPathGrants, shared, failed, lost) = (0, 0, 0, 0, 0)
+            var failedCleanups = 0
             for seed in seeds {
                 var world = GroupWorld(seed: seed, injectedBugs: .none)
                 let violations = world.run()
@@ -30,6 +31,7 @@ extension SimulationTests {
                 fastPathGrants += world.fastPathGrants
                 shared += world.sharedTransactions
                 failed += world.failedTransactions
+                failedCleanups += world.failedCleanups
                 lost += world.lostTransactions
                 await Task.yield()
             }
@@ -37,6 +39,7 @@ extension SimulationTests {
                 "\(seeds.count) schedules: \(grants) grants, \(shared) shared transactions, \(failed) failed, \(lost) lost"
             )
             #expect(seeds.count == 1 || fastPathGrants > 0 && shared > failed && failed > 0 && lost > 0)
+            #expect(seeds.count == 1 || failedCleanups > 0)
         }
 
         @Test(arguments: Mutation.allCases) func injectedBugIsDetected(mutation: Mutation) async {

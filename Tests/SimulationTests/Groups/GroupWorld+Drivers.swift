@@ -14,9 +14,13 @@ extension GroupWorld {
         let isKey = machine.policy.pathIsTemporary
         switch action {
         case .create(let prefix):
-            if isKey, !contenders[id].hasJoined { clients[client].keys.join(path) }
-            (contenders[id].hasJoined, contenders[id].usedExtraSequenceNumber) = (isKey, false)
-            let access = QueueAccess.entry(of: machine)
+            var expectsKeyPath = false
+            if isKey, contenders[id].key == nil {
+                let joined = clients[client].keys.join(path)
+                (contenders[id].key, expectsKeyPath) = (joined.id, joined.expectsPath)
+            }
+            contenders[id].usedExtraSequenceNumber = false
+            let access = QueueAccess.entry(of: machine, expectsKeyPath: expectsKeyPath)
             let kind = QueueWrite.Kind.enter(prefix: prefix, record: [], acl: [.open], createsPath: access.createsPath)
             guard case .direct(let createsPathAhead) = access else { return submit(kind, for: id) }
             send(clients[client].writes.flush(path), in: client)
@@ -31,7 +35,7 @@ extension GroupWorld {
                 of: machine, deleting: name, usedExtraSequenceNumber: contenders[id].usedExtraSequenceNumber,
                 hasLocalSuccessor: contenders[id].hasLocalSuccessor, isAwaited: id % 8 != 0)
             contenders[id].emptiesThrough = exit.emptiesThrough.map { (name, $0) }
-            if exit.isGrouped { return submit(.leave(name: name), for: id) }
+            if exit.isGrouped { return submit(.leave(node: path.appending(unchecked: name)), for: id) }
         case .yield(let own):
             for other in contenders.indices
             where contenders[other].client == client && contenders[other].machine.awaited == own.name {
@@ -50,19 +54,33 @@ extension GroupWorld {
         case .reportExit(.failed(let failure, _), _): violations.append("contender \(id) failed with \(failure.code)")
         case .lose(let reason): violations.append("contender \(id) lost its lock: \(reason)")
         case .pause(_, let step): timers.append((id, step))
-        case .end where contenders[id].hasJoined:
-            contenders[id].hasJoined = false
-            switch clients[client].keys.leave(path, hasWaited: machine.hasWaited) {
-            case .delete:
-                clients[client].requests.append((QueueWrite(path: path, kind: .deletePath).request, .cleanup(path)))
-            case .inspect: clients[client].requests.append((.get(path, watch: nil), .inspection(path)))
-            case nil: break
+        case .end:
+            guard let key = contenders[id].key.take() else { break }
+            switch clients[client].keys.leave(key, hasWaited: machine.hasWaited) {
+            case .nothing: break
+            case .scheduleCleanup: clients[client].isCleanupScheduled = true
+            case .cleanUp: cleanUp(in: client)
             }
         default: break
         }
         guard let request = QueueMachine.QueueRequest(action) else { return }
         let contents = QueueMachine.NodeContents(parentData: ParentData.empty, acl: [.open])
         clients[client].requests.append((request.request(on: path, contents), .contender(id, request)))
+    }
+
+    mutating func cleanUp(in client: Int) {
+        clients[client].isCleanupScheduled = false
+        let cleanup = clients[client].keys.takeCleanup()
+        if !cleanup.deletions.isEmpty { delete(cleanup.deletions, in: client) }
+        for path in cleanup.inspections { inspect(path, in: client) }
+    }
+
+    private mutating func inspect(_ unused: KeyTable.UnusedPath, in client: Int) {
+        clients[client].requests.append((.get(unused.path, watch: nil), .inspection(unused)))
+    }
+
+    private mutating func delete(_ paths: [KeyTable.UnusedPath], in client: Int) {
+        clients[client].requests.append((KeyTable.deletion(of: paths), .cleanup(paths)))
     }
 
     private mutating func submit(_ kind: QueueWrite.Kind, for id: Int) {
@@ -111,14 +129,24 @@ extension GroupWorld {
             case .failed(let failure): for member in group { complete(member, .failure(failure)) }
             case .resendSeparately: break
             }
-        case .response(.inspection(let path), let result):
-            guard let deletion = KeyTable.deletion(of: path, after: result) else {
-                return clients[client].keys.completeCleanup(path)
+        case .response(.inspection(let unused), let result):
+            guard let deletion = KeyTable.deletion(of: unused.path, after: result) else {
+                return clients[client].keys.completeCleanup(unused)
             }
-            clients[client].requests.append((deletion, .cleanup(path)))
-        case .response(.cleanup(let path), .failure(let failure)) where failure.code == .badVersion:
-            clients[client].requests.append((.get(path, watch: nil), .inspection(path)))
-        case .response(.cleanup(let path), _): clients[client].keys.completeCleanup(path)
+            clients[client].requests.append((deletion, .cleanup([unused])))
+        case .response(.cleanup(let paths), .success):
+            for path in paths { clients[client].keys.completeCleanup(path) }
+        case .response(.cleanup(let paths), .failure(let failure)):
+            switch KeyTable.retry(ofDeleting: paths, after: failure) {
+            case .separately:
+                failedCleanups += 1
+                for path in paths { delete([path], in: client) }
+            case .afterInspection: inspect(paths[0], in: client)
+            case nil:
+                for path in paths {
+                    clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
+                }
+            }
         case .response(.ignored, _): break
         }
     }
@@ -131,7 +159,7 @@ extension GroupWorld {
             switch QueueAccess.finding(in: result, createsPath: createsPath, contenders[id].machine.policy) {
             case .createdPath:
                 isFirst = true
-                clients[client].keys.recordPathCreated(path)
+                if let key = contenders[id].key { clients[client].keys.recordPathCreated(key) }
             case .contendedKey: clients[client].keys.recordContention(path)
             case .sequenceNumbers(let numbers):
                 contenders[id].usedExtraSequenceNumber = numbers.count > 1
@@ -144,8 +172,7 @@ extension GroupWorld {
             post(
                 QueueMachine.QueueRequest.create(prefix: prefix).event(result.map(\.response), isFirst: isFirst), to: id
             )
-        case .leave(let name): deleted(name, of: id, result.map { _ in })
-        case .deletePath: break
+        case .leave(let node): deleted(String(node.name), of: id, result.map { _ in })
         }
     }
 

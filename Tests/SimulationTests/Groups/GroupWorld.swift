@@ -18,8 +18,8 @@ struct GroupWorld {
         case ungrouped(Member)
         /// A write that bypasses group commit.
         case direct(Member)
-        case inspection(NodePath)
-        case cleanup(NodePath)
+        case inspection(KeyTable.UnusedPath)
+        case cleanup([KeyTable.UnusedPath])
         case ignored
     }
 
@@ -42,6 +42,7 @@ struct GroupWorld {
             })
         var requests: [(request: Request, purpose: Purpose)] = []
         var inbox: [Message] = []
+        var isCleanupScheduled = false
         var hasCrashed = false
     }
 
@@ -49,7 +50,7 @@ struct GroupWorld {
         var client: Int
         var path: NodePath
         var machine: QueueMachine
-        var hasJoined = false
+        var key: KeyTable.KeyID?
         var own: QueueMachine.OwnNode?
         var usedExtraSequenceNumber = false
         var hasLocalSuccessor = false
@@ -71,7 +72,7 @@ struct GroupWorld {
     var lastTokens: [NodePath: Int64] = [:]
     var violations: [String] = []
     var hasLostCleanups = false
-    var fastPathGrants = 0
+    var (fastPathGrants, failedCleanups) = (0, 0)
     var (grants, sharedTransactions, failedTransactions, lostTransactions) = (0, 0, 0, 0)
 
     init(seed: UInt64, injectedBugs: InjectedGroupBugs) {
@@ -98,10 +99,13 @@ struct GroupWorld {
                     let timer = timers.removeFirst()
                     post(.paused(step: timer.step), to: timer.contender)
                 }
+                if clients[client].isCleanupScheduled, random.chance(5) { cleanUp(in: client) }
             case 8: if contenders.count < 60, random.chance(15) { startBurst(in: client) }
             default: if hasFaults, step < 1500, random.chance(25) { injectFault(in: client) }
             }
-            let isIdle = clients.allSatisfy { $0.requests.isEmpty && $0.inbox.isEmpty } && timers.isEmpty
+            let isIdle =
+                clients.allSatisfy { $0.requests.isEmpty && $0.inbox.isEmpty && !$0.isCleanupScheduled }
+                && timers.isEmpty
             if isIdle, holders.isEmpty, contenders.count >= 60 { break }
         }
         if violations.isEmpty { checkFinalState() }
@@ -168,6 +172,7 @@ struct GroupWorld {
         hasLostCleanups = true
         holders = holders.filter { contenders[$0.value].client != client }
         _ = write(.closeSession, by: client)
+        clients[client].isCleanupScheduled = false
         (clients[client].hasCrashed, clients[client].requests, clients[client].inbox) = (true, [], [])
     }
 

@@ -6,7 +6,7 @@ final class GroupCommitDriver: Sendable {
     typealias Handler = @Sendable (Result<QueueWrite.Outcome, RequestFailure>) -> Void
 
     private struct Caller: Sendable {
-        var deadline: ContinuousClock.Instant
+        var timeout: Duration
         var handler: Handler
     }
 
@@ -18,9 +18,9 @@ final class GroupCommitDriver: Sendable {
         machine = Locked(GroupCommit(window: window))
     }
 
-    func submit(_ write: QueueWrite, in session: Session, deadline: ContinuousClock.Instant, handler: @escaping Handler)
-    {
-        let member = Member(write: write, context: Caller(deadline: deadline, handler: handler))
+    /// - Parameter timeout: How long to wait for the response, once the write has been sent.
+    func submit(_ write: QueueWrite, in session: Session, timeout: Duration, handler: @escaping Handler) {
+        let member = Member(write: write, context: Caller(timeout: timeout, handler: handler))
         switch machine.withLock({ $0.add(member) }) {
         case .sendAlone: send(member, in: session)
         case .send(let group): send(group, in: session)
@@ -34,7 +34,7 @@ final class GroupCommitDriver: Sendable {
     }
 
     private func send(_ member: Member, in session: Session) {
-        session.submit(member.write.request, deadline: member.context.deadline) { [self] result in
+        session.submit(member.write.request, deadline: .now + member.context.timeout) { [self] result in
             if let next = machine.withLock({ $0.completeRequest() }) { send(next, in: session) }
             member.context.handler(member.write.outcome(of: result))
         }
@@ -46,7 +46,7 @@ final class GroupCommitDriver: Sendable {
             return
         }
         let writes = group.map(\.write)
-        session.submit(QueueWrite.transaction(writes), deadline: latest.context.deadline) { [self] result in
+        session.submit(QueueWrite.transaction(writes), deadline: .now + latest.context.timeout) { [self] result in
             let (resolution, next) = machine.withLock { $0.completeTransaction(writes, result) }
             if case .resendSeparately = resolution {
                 for member in group { send(member, in: session) }
@@ -55,7 +55,7 @@ final class GroupCommitDriver: Sendable {
             if let next { send(next, in: session) }
             switch resolution {
             case .succeeded(let outcomes):
-                for (member, outcome) in zip(group, outcomes) { member.context.handler(.success(outcome)) }
+                for index in group.indices { group[index].context.handler(.success(outcomes[index])) }
             case .failed(let failure):
                 for member in group { member.context.handler(.failure(failure)) }
             case .resendSeparately: break

@@ -46,6 +46,13 @@ final class LockQueue: Sendable {
         parentData = policy.parentData
     }
 
+    /// Creates the queue of one key from that of its keyed lock, whose settings have been validated for every key.
+    init(_ other: LockQueue, keyPath: NodePath) {
+        (path, client, configuration) = (keyPath, other.client, other.configuration)
+        (policy, parentData) = (other.policy, other.parentData)
+        metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
+    }
+
     private init(_ other: LockQueue, label: String) {
         var configuration = other.configuration
         configuration.label = label

@@ -1,15 +1,8 @@
 import ZooKeeper
 
-/// The result of handling an event. It is copied for every event, so it has as few generic parameters as possible.
-private struct Work<Action: Sendable, Entry: AnyObject & Sendable>: Sendable {
-    var actions: [Action]
-    var entry: Entry?
-    var change = SubscriptionChange.none
-}
-
 /// Whether an event changed the machine's subscriptions and, if so, whether any remain.
 private enum SubscriptionChange {
-    case none, updated, cleared
+    case unchanged, updated, cleared
 }
 
 extension MachineDriver {
@@ -21,31 +14,36 @@ extension MachineDriver {
     ///
     /// - Parameter entry: The entry that the event belongs to, or `nil` if the event does not come from an entry.
     func post(_ event: Machine.Event, of entry: Entry? = nil) {
-        var work = withCore { core -> Work<Machine.Action, Entry>? in
-            guard core.isBusy else {
-                core.isBusy = true
-                return handle(event, entry, &core)
+        var actions: [Machine.Action] = []
+        var change = SubscriptionChange.unchanged
+        var currentEntry: Entry?
+        var hasWork = withCore { core in
+            guard !core.isBusy else {
+                core.inbox.append((event, entry))
+                return false
             }
-            core.inbox.append((event, entry))
-            return nil
+            (core.isBusy, currentEntry) = (true, core.entry)
+            change = handle(event, entry, &core, into: &actions)
+            return true
         }
         var taskToResume: UnsafeContinuation<Void, Never>?
         var idleHandlers: [@Sendable () -> Void] = []
-        while var next = work.take() {
-            execute(next)
-            next.actions.removeAll(keepingCapacity: true)
-            work = withCore { core in
-                if next.actions.capacity > 0 { swap(&core.machine.actions, &next.actions) }
+        while hasWork {
+            execute(&actions, change, of: currentEntry)
+            hasWork = withCore { core in
+                if actions.capacity > 0 { swap(&core.machine.actions, &actions) }
                 guard !core.inbox.isEmpty else {
                     core.isBusy = false
                     // Free the buffer, which would waste memory in each of thousands of waiting contenders.
                     core.inbox = []
                     swap(&taskToResume, &core.taskToResume)
                     swap(&idleHandlers, &core.idleHandlers)
-                    return nil
+                    return false
                 }
                 let (event, entry) = core.inbox.removeFirst()
-                return handle(event, entry, &core)
+                currentEntry = core.entry
+                change = handle(event, entry, &core, into: &actions)
+                return true
             }
         }
         taskToResume?.resume()
@@ -53,44 +51,49 @@ extension MachineDriver {
     }
 
     private func handle(
-        _ event: Machine.Event, _ entry: Entry?, _ core: inout DriverCore<Self>
-    ) -> Work<Machine.Action, Entry> {
+        _ event: Machine.Event, _ entry: Entry?, _ core: inout DriverCore<Self>, into actions: inout [Machine.Action]
+    ) -> SubscriptionChange {
         // While a session is ending, another thread may already have entered the queue in the next session. Ignore late
         // responses from the old one.
-        guard entry == nil || entry === core.entry else { return Work(actions: []) }
+        guard entry == nil || entry === core.entry else { return .unchanged }
         let validity = core.hasFinishedWait ? nil : core.entry?.session.leaseValidity
         let isValid = validity?.isValid(at: .now, confirmed: configuration.waitsForConfirmedLease) ?? false
         // A grant has three actions.
         core.machine.actions.reserveCapacity(3)
-        var work = Work(actions: core.machine.handle(event, leaseIsValid: isValid), entry: core.entry)
-        guard core.entry != nil else { return work }
+        actions = core.machine.handle(event, leaseIsValid: isValid)
+        guard core.entry != nil else { return .unchanged }
         let subscriptions = core.machine.subscriptions
-        if subscriptions != core.subscriptions {
-            work.change = subscriptions == .none ? .cleared : .updated
-            core.subscriptions = subscriptions
-        }
-        return work
+        return subscriptions == core.subscriptions ? .unchanged : subscriptions == .none ? .cleared : .updated
     }
 
-    private func execute(_ work: Work<Machine.Action, Entry>) {
+    /// Performs the actions, and leaves the array empty.
+    private func execute(_ actions: inout [Machine.Action], _ change: SubscriptionChange, of entry: Entry?) {
+        func performActions() {
+            // Removing the actions one by one moves them, whereas iterating would copy each.
+            actions.reverse()
+            while let action = actions.popLast() { perform(action, of: entry) }
+        }
         // Add subscriptions before performing the actions, because one of the actions may be the grant. Clear them
         // after the actions, so that clearing does not delay the next contender.
-        if work.change == .updated { syncSubscriptions(of: work.entry) }
-        if work.actions.count > 1, let session = work.entry?.session {
-            session.batchRequests { for action in work.actions { perform(action, of: work.entry) } }
+        if change == .updated { syncSubscriptions(of: entry) }
+        if actions.count > 1, let session = entry?.session {
+            session.batchRequests(performActions)
         } else {
-            for action in work.actions { perform(action, of: work.entry) }
+            performActions()
         }
-        if work.change == .cleared { syncSubscriptions(of: work.entry) }
+        if change == .cleared { syncSubscriptions(of: entry) }
     }
 
+    /// The machine has not handled another event in the meantime, because this thread is the only one that runs it.
     private func syncSubscriptions(of entry: Entry?) {
         guard let entry else { return }
-        let (subscriptions, old) = withCore { core in
-            defer { core.activeSubscriptions = core.subscriptions }
-            return (core.subscriptions, core.activeSubscriptions)
+        var (new, old) = (Machine.Subscriptions.none, Machine.Subscriptions.none)
+        withCore { core in
+            new = core.machine.subscriptions
+            swap(&old, &core.subscriptions)
+            core.subscriptions = new
         }
-        updateSubscriptions(subscriptions, replacing: old, of: entry)
+        updateSubscriptions(new, replacing: old, of: entry)
     }
 
     /// Queues an event ahead of those from other threads, which may report later changes. Only the thread that is

@@ -37,7 +37,7 @@ extension MachineDriver {
             return core.entry === entry
         }
         guard isCurrent else { return session.removeObserver(observer) }
-        let uuid = lockQueue.policy.naming.identifier(session.services.uuids.withLock { $0.next() })
+        let uuid = lockQueue.policy.naming.identifier(entry.services.uuids.withLock { $0.next() })
         post(
             .enter(uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: session)),
             of: entry)

@@ -61,8 +61,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var reservation: Reservation?
     /// Notifies successors in the same session, once the delete request of the release has been submitted.
     var handoffs: [@Sendable () -> Void] = []
-    /// The session in which the contender has registered the keys of a keyed lock.
-    var keySession: Session?
+    /// The keys of a keyed lock that the contender has registered, and the entry in whose session it did so.
+    var keys: (entry: SessionEntry<Driver>, ids: InlineBag<KeyTable.KeyID>)?
     /// The contender's registration for the next session, if the client had no session.
     var sessionWait: ZooKeeperClient.SessionWait?
     /// All znode watches requested in this session. They are all kept until the contender ends, because a later watch
@@ -72,9 +72,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var deferredWork = InlineBag<DeferredWork.ID>()
     /// The latest watch on each queue's children, keyed by the index of the queue.
     var listWatches: [Int: WatchID] = [:]
-    /// The subscriptions that the machine requires, and those that are currently active in the session.
+    /// The subscriptions that are currently active in the session.
     var subscriptions = Driver.Machine.Subscriptions.none
-    var activeSubscriptions = Driver.Machine.Subscriptions.none
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasFinishedWait = false
@@ -83,7 +82,8 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var taskToResume: UnsafeContinuation<Void, Never>?
     var idleHandlers: [@Sendable () -> Void] = []
 
-    init(_ machine: Driver.Machine, _ driverState: Driver.DriverState, caller: AdmissionDemand.Caller) {
-        (self.machine, self.driverState, self.caller) = (machine, driverState, caller)
+    init(_ machine: consuming Driver.Machine, _ driverState: Driver.DriverState, caller: AdmissionDemand.Caller) {
+        self.machine = machine
+        (self.driverState, self.caller) = (driverState, caller)
     }
 }

@@ -87,7 +87,7 @@ extension MultiLockDriver {
             request = queueRequest.request(on: paths, lockQueue.policy, contents)
         }
         joinKeys(entry)
-        let writes = entry.session.services.writes
+        let writes = entry.services.writes
         for path in paths { writes.flush(path, in: entry.session) }
         let pins = withCore(\.driverState.pins)
         let access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: pins != nil)

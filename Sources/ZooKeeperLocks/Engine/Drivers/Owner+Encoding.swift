@@ -22,32 +22,22 @@ extension Owner {
     private static func plainRecord(label: String?, takesTurns: Bool) -> [UInt8]? {
         guard label?.utf8.allSatisfy({ $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }) ?? true
         else { return nil }
-        // The field names, the punctuation and the two numbers take at most 78 bytes.
-        let capacity = 80 + hostField.count + (label?.utf8.count ?? 0)
-        return Array(unsafeUninitializedCapacity: capacity) { buffer, count in
-            func add(_ bytes: some Collection<UInt8>) { count = buffer[count...].initialize(fromContentsOf: bytes) }
-            func add(_ text: StaticString) { text.withUTF8Buffer(add) }
-            func add(_ number: Int64) {
-                if number < 0 { add("-") }
-                let start = count
-                var rest = number.magnitude
-                repeat {
-                    buffer[count] = UInt8(ascii: "0") + UInt8(rest % 10)
-                    (count, rest) = (count + 1, rest / 10)
-                } while rest > 0
-                buffer[start..<count].reverse()
-            }
-            add(#"{"entered":"#)
-            add(milliseconds)
-            add(hostField)
-            if let label {
-                add(#","label":""#)
-                add(label.utf8)
-                add("\"")
-            }
-            add(pidField)
-            add(takesTurns ? #","takesTurns":true}"# as StaticString : "}")
+        let time = milliseconds
+        guard time >= 0 else { return nil }
+        var record: [UInt8] = []
+        // The field names, the punctuation and the time take at most 64 bytes.
+        record.reserveCapacity(64 + hostField.count + pidField.count + (label?.utf8.count ?? 0))
+        record.append(#"{"entered":"#)
+        record.append(digitsOf: time)
+        record += hostField
+        if let label {
+            record.append(#","label":""#)
+            record += label.utf8
+            record.append("\"")
         }
+        record += pidField
+        record.append(takesTurns ? #","takesTurns":true}"# : "}")
+        return record
     }
 
     /// Returns the data that a contender writes into its znode.
@@ -80,5 +70,22 @@ extension Owner {
             record.append(quote)
         }
         record += "]}".utf8
+    }
+}
+
+extension [UInt8] {
+    fileprivate mutating func append(_ text: StaticString) { text.withUTF8Buffer { append(contentsOf: $0) } }
+
+    /// Appends a number that is not negative.
+    fileprivate mutating func append(digitsOf number: Int64) {
+        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 20) { digits in
+            var (start, rest) = (digits.count, number.magnitude)
+            repeat {
+                start -= 1
+                digits.initializeElement(at: start, to: UInt8(ascii: "0") + UInt8(rest % 10))
+                rest /= 10
+            } while rest > 0
+            append(contentsOf: UnsafeBufferPointer(rebasing: digits[start...]))
+        }
     }
 }

@@ -48,20 +48,19 @@ extension QueueDriver {
 
     private func create(_ prefix: String, _ entry: Entry) {
         let record = Owner.record(configuration, takesTurns: takesTurns, holding: nested?.holding)
-        let keepsRecord = QueueAccess.keepsRecord(lockQueue.policy)
+        let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
             core.driverState.usedExtraSequenceNumber = false
-            return QueueAccess.entry(of: core.machine)
+            return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath)
         }
-        joinKeys(entry)
         let write = QueueWrite(
             path: path,
             kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath))
-        let writes = entry.session.services.writes
+        let writes = entry.services.writes
         switch access {
         case .grouped(let createsPath):
-            writes.submit(write, in: entry.session, deadline: deadline) {
+            writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
                 entry.driver.created($0, createsPath: createsPath, entry)
             }
         case .direct(let createsPathAhead):
@@ -74,12 +73,15 @@ extension QueueDriver {
     }
 
     private func created(_ result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool, _ entry: Entry) {
+        if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
+            withCore { $0.driverState.created = (own.name, node) }
+        }
         var isFirst = false
         switch QueueAccess.finding(in: result, createsPath: createsPath, lockQueue.policy) {
         case .createdPath:
             isFirst = true
-            entry.session.services.keys.table.withLock { $0.recordPathCreated(path) }
-        case .contendedKey: entry.session.services.keys.table.withLock { $0.recordContention(path) }
+            recordKeyPathCreated(entry)
+        case .contendedKey: entry.services.keys.table.withLock { $0.recordContention(path) }
         case .sequenceNumbers(let numbers):
             isFirst = entry.session.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
             if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
@@ -89,7 +91,7 @@ extension QueueDriver {
     }
 
     private func delete(_ name: String, recording: Bool, _ entry: Entry) {
-        let (session, deadline, isAwaited) = (entry.session, deadline, configuration.awaitsRelease && !takesTurns)
+        let (session, isAwaited) = (entry.session, configuration.awaitsRelease && !takesTurns)
         var handoffs: [@Sendable () -> Void] = []
         let exit = withCore { core in
             swap(&handoffs, &core.handoffs)
@@ -97,19 +99,25 @@ extension QueueDriver {
                 of: core.machine, deleting: name, usedExtraSequenceNumber: core.driverState.usedExtraSequenceNumber,
                 hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
-        if let last = exit.emptiesThrough { session.recordDeleteSent(sequence: last, in: path) }
-        let handler: GroupCommitDriver.Handler = { [path] result in
-            if let last = exit.emptiesThrough, case .success = result {
-                session.recordDelete(sequence: last, in: path, deadline: deadline)
-            }
-            entry.post(.deleted(name: name, result.map { _ in }))
-        }
+        let last = exit.emptiesThrough
+        if let last { session.recordDeleteSent(sequence: last, in: path) }
         if exit.isGrouped {
-            let write = QueueWrite(path: path, kind: .leave(name: name))
-            return session.services.writes.submit(write, in: session, deadline: deadline, handler: handler)
+            let write = QueueWrite(path: path, kind: .leave(node: node(name)))
+            return entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
+                entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
+            }
         }
-        submit(.delete(name, recording: recording), entry) { handler($0.map { _ in QueueWrite.Outcome() }) }
+        submit(.delete(name, recording: recording), entry) {
+            entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
+        }
         for handoff in handoffs { handoff() }
+    }
+
+    private func deleted(
+        _ name: String, _ result: Result<Void, RequestFailure>, emptiesThrough last: Int32?, _ entry: Entry
+    ) {
+        if let last, case .success = result { entry.session.recordDelete(sequence: last, in: path, deadline: deadline) }
+        entry.post(.deleted(name: name, result))
     }
 
     private func verify(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {

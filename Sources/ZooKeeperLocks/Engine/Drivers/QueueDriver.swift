@@ -13,6 +13,8 @@ final class QueueDriver: MachineDriver {
         var listener: LocalHandoff.ListenerID?
         /// The data of the contender's znode, in case it has to be written again.
         var record: [UInt8] = []
+        /// The znode that was created most recently, so that its path need not be built again.
+        var created: (name: String, node: NodePath)?
         /// Whether the transaction that created the contender's znode also used up the next sequence number.
         var usedExtraSequenceNumber = false
     }
@@ -36,9 +38,8 @@ final class QueueDriver: MachineDriver {
         self.nested = nested
         self.onPosition = onPosition
         let machine = QueueMachine(
-            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy,
-            injectedBugs: .ofCurrentTask)
-        core = Locked(DriverCore(machine, DriverState(), caller: caller))
+            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, injectedBugs: .ofCurrentTask)
+        core = Locked(DriverCore(consume machine, DriverState(), caller: caller))
     }
 
     var path: NodePath { lockQueue.path }
@@ -46,6 +47,12 @@ final class QueueDriver: MachineDriver {
     var queueCount: Int { 1 }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<QueueDriver>) -> R) -> R { core.withLock { body(&$0) } }
+
+    /// Returns the path of one of the contender's znodes.
+    func node(_ name: String) -> NodePath {
+        withCore { $0.driverState.created?.name == name ? $0.driverState.created?.node : nil }
+            ?? path.appending(unchecked: name)
+    }
 
     // MARK: Called by the contender
 
@@ -76,20 +83,17 @@ final class QueueDriver: MachineDriver {
     func updateSubscriptions(
         _ subscriptions: QueueMachine.Subscriptions, replacing old: QueueMachine.Subscriptions, of entry: Entry
     ) {
-        var driverState = withCore(\.driverState)
         if subscriptions.predecessor != old.predecessor {
-            if let listener = driverState.listener { entry.session.localHandoff.stopListening(listener) }
-            driverState.listener = subscriptions.predecessor.map {
+            if let listener = withCore(\.driverState.listener) { entry.session.localHandoff.stopListening(listener) }
+            let listener = subscriptions.predecessor.map {
                 entry.session.localHandoff.listen(to: $0) { entry.post(.predecessorYielded($0)) }
             }
+            withCore { $0.driverState.listener = listener }
         }
         if subscriptions.heartbeatNode != old.heartbeatNode {
-            let previous = driverState.monitoredNode
-            driverState.monitoredNode = subscriptions.heartbeatNode.map { startMonitoring($0, of: entry) }
-            if let previous { entry.session.stopMonitoring(previous) }
-        }
-        withCore {
-            ($0.driverState.monitoredNode, $0.driverState.listener) = (driverState.monitoredNode, driverState.listener)
+            var monitoredNode = subscriptions.heartbeatNode.map { startMonitoring($0, of: entry) }
+            withCore { swap(&$0.driverState.monitoredNode, &monitoredNode) }
+            if let previous = monitoredNode { entry.session.stopMonitoring(previous) }
         }
     }
 
@@ -97,7 +101,7 @@ final class QueueDriver: MachineDriver {
         -> Session.MonitoredNodeID
     {
         let name = heartbeatNode.own.name
-        let node = path.appending(unchecked: name)
+        let node = node(name)
         guard heartbeatNode.isHeld else { return entry.session.startMonitoring(node, onEnd: nil) }
         return entry.session.startMonitoring(node, confirmed: configuration.waitsForConfirmedLease) { end in
             switch end {

@@ -7,9 +7,10 @@ import ZooKeeper
 final class SessionEntry<Driver: MachineDriver>: Sendable {
     let driver: Driver
     let session: Session
+    let services: SessionServices
 
     init(_ driver: Driver, _ session: Session) {
-        (self.driver, self.session) = (driver, session)
+        (self.driver, self.session, services) = (driver, session, session.services)
     }
 
     func post(_ event: Driver.Machine.Event) { driver.post(event, of: self) }

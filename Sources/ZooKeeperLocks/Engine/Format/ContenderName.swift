@@ -118,9 +118,9 @@ struct ContenderName: Hashable, Sendable {
     static func prefix(uuid: String, claim: Claim = .exclusive, naming: ContenderNaming = .curator) -> String {
         switch claim {
         case .permits(let count): "_c_\(uuid)-permits-\(count)-"
-        case .exclusive where naming != .kazoo: "_c_\(uuid)-lock-"
-        case .read where naming != .kazoo: "_c_\(uuid)-__READ__"
-        case .write where naming != .kazoo: "_c_\(uuid)-__WRIT__"
+        case .exclusive where naming != .kazoo: String(joining: "_c_", uuid, "-lock-")
+        case .read where naming != .kazoo: String(joining: "_c_", uuid, "-__READ__")
+        case .write where naming != .kazoo: String(joining: "_c_", uuid, "-__WRIT__")
         case .read: "\(uuid)__rlock__"
         case .exclusive, .write: "\(uuid)__lock__"
         }
@@ -151,12 +151,12 @@ struct ContenderName: Hashable, Sendable {
     static func isName(_ name: String, of uuid: String) -> Bool {
         name.withBytes { text in
             uuid.withBytes { uuid in
-                let start = text.starts(with: protectedPrefix) ? protectedPrefix.count : 0
+                let start = has(protectedPrefix, at: 0, text) ? protectedPrefix.count : 0
                 let end = start + uuid.count
                 guard end < text.count, text[end] == UInt8(ascii: "-") || text[end] == UInt8(ascii: "_") else {
                     return false
                 }
-                return text[start..<end].elementsEqual(uuid)
+                return uuid.indices.allSatisfy { text[start + $0] == uuid[$0] }
             }
         }
     }

@@ -24,12 +24,13 @@ public struct KeyedLock: Sendable {
     public static var maximumKeyLength: Int { KeyName.maximumKeyLength }
 
     /// The parent znode of all keys. Use it for nothing else.
-    public let path: NodePath
+    public var path: NodePath { template.path }
     /// The client whose session holds the locks.
-    public let client: ZooKeeperClient
+    public var client: ZooKeeperClient { template.client }
     /// The settings that the lock was created with.
-    public var options: Options { Options(configuration) }
-    private let configuration: QueueConfiguration
+    public var options: Options { Options(template.configuration) }
+    /// The settings of every key's queue. No contender enters this queue itself.
+    private let template: LockQueue
 
     /// Creates a keyed lock at `path`. This does not contact the servers.
     ///
@@ -42,11 +43,10 @@ public struct KeyedLock: Sendable {
         try configuration.validate(
             for: path, reservedNameLength: 3 * Self.maximumKeyLength + 129, operation: "keyed lock")
         if let failure = options.acl.queueAccessFailure { throw failure.error(operation: "keyed lock", path: path) }
-        self.path = path
-        self.client = client
-        self.configuration = configuration
-        // Create the series before the first call, so that a monitoring system sees them increase.
-        _ = LockMetrics.of(.keyedLock, named: options.metricsName, at: path, client)
+        // This also creates the metrics before the first call, so that a monitoring system sees them increase.
+        template = try LockQueue(
+            path, client: client, configuration: configuration, policy: configuration.exclusivePolicy,
+            operation: "keyed lock")
     }
 
     /// Returns the path of a key's queue, for use with `zklock`, inspection or another library.
@@ -73,7 +73,7 @@ public struct KeyedLock: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long.
     public func lock(for key: String) throws(ZooKeeperError) -> DistributedLock {
-        try DistributedLock(path(of: key), client: client, configuration: configuration)
+        DistributedLock(LockQueue(template, keyPath: try path(of: key)))
     }
 
     /// Acquires the lock for `key`, runs `body`, and releases it.
@@ -96,7 +96,8 @@ public struct KeyedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await checkedLock(key).withLock(timeout: timeout, isolation: isolation, file: file, line: line, body)
+        try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line).run(
+            body, isolation: isolation)
     }
 
     /// Runs `body` under the lock for `key` if it is free, and returns `nil` otherwise.

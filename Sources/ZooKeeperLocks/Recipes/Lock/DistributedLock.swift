@@ -47,10 +47,14 @@ public struct DistributedLock: Sendable {
     }
 
     init(_ path: NodePath, client: ZooKeeperClient, configuration: QueueConfiguration) throws(ZooKeeperError) {
-        queue = try LockQueue(
-            path, client: client, configuration: configuration,
-            policy: configuration.exclusivePolicy,
-            operation: "lock")
+        self.init(
+            try LockQueue(
+                path, client: client, configuration: configuration, policy: configuration.exclusivePolicy,
+                operation: "lock"))
+    }
+
+    init(_ queue: LockQueue) {
+        self.queue = queue
         share = ProcessTurns.shared(queue)
     }
 

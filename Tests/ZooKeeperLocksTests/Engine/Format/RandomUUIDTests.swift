@@ -18,4 +18,12 @@ import Testing
     @Test func generatesDistinctValues() {
         #expect(Set((0..<1000).map { _ in RandomUUID.next() }).count == 1000)
     }
+
+    @Test func seriesProduceDistinctValidIdentifiers() {
+        var (first, second) = (RandomUUID.Series(), RandomUUID.Series())
+        let uuids = (0..<5000).flatMap { _ in [first.next(), second.next()] }
+        #expect(Set(uuids.map { $0.prefix(18) }).count == uuids.count)
+        #expect(Set(uuids.map { $0.suffix(17) }).count == uuids.count)
+        #expect(uuids.allSatisfy { ContenderName(ContenderName.prefix(uuid: $0) + "0000000001")?.uuid == $0 })
+    }
 }

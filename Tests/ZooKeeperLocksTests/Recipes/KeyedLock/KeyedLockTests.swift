@@ -187,16 +187,4 @@ import ZooKeeperTestKit
             }
         }
     }
-
-    @Test func keyTableForgetsKeysAndBoundsTheContendedOnes() {
-        var table = KeyTable()
-        for key in 0..<5000 {
-            let path = NodePath(unchecked: "/\(key)")
-            table.join(path)
-            table.recordContention(path)
-            #expect(table.leave(path, hasWaited: true) == .inspect)
-            table.completeCleanup(path)
-        }
-        #expect(table.count <= KeyTable.maximumContendedKeys)
-    }
 }

@@ -4,42 +4,104 @@ import ZooKeeper
 
 /// Tracks the key paths that one session uses, and deletes them when they are empty.
 ///
-/// A path is deleted in the background after its last contender's znode, so the deletion never delays a handover. If
-/// that does not happen, for example because the holder crashed, another session's sweep deletes the path.
+/// A path is deleted in the background, shortly after its last contender's znode, so the deletion never delays a
+/// handover. If that does not happen, for example because the holder crashed, another session's sweep deletes the path.
 final class KeyPaths: Sendable {
     /// The number of paths that a sweep reads at a time. It stops after a round that finds no abandoned path.
     static let sweepRoundSize = 64
 
     let table = Locked(KeyTable())
-    /// Separate from the contenders' writes, because a deletion fails whenever another client has joined the queue.
-    private let deletions = GroupCommitDriver(window: 1)
+    /// These make a shutdown start the next cleanup. A short-lived process would otherwise leave its paths behind.
+    private let shutdownObservers = Locked<[Session.ObserverID]>([])
     /// For each keyed lock, the earliest time of its next sweep.
-    private let nextSweeps = Locked<[NodePath: ContinuousClock.Instant]>([:])
+    private let nextSweeps = Locked(SmallDictionary<NodePath, Uptime>())
     private let hasReportedMissingPermission = Locked(false)
 
-    /// Records that a contender has left the queue at `path`, and deletes the path if it was the session's last one.
-    func leave(_ path: NodePath, hasWaited: Bool, in session: Session, of client: ZooKeeperClient) {
-        guard let cleanup = table.withLock({ $0.leave(path, hasWaited: hasWaited) }) else { return }
-        // Without this, a short-lived process would close its session before the path is deleted.
-        let (observer, _) = session.observe(delaysShutdown: true) { _ in }
-        let complete: @Sendable (ZooKeeperError.Code?) -> Void = { [self] failure in
-            table.withLock { table in
-                table.completeCleanup(path)
-                if cleanup == .delete, failure == .notEmpty { table.recordContention(path) }
-            }
-            if failure == .notAuthorized { reportMissingPermission(for: path, to: client.configuration.logger) }
-            session.removeObserver(observer)
+    /// Records that a contender has left the queue of a key, whose path is deleted soon unless it is used again.
+    func leave(_ key: KeyTable.KeyID, hasWaited: Bool, in session: Session, of client: ZooKeeperClient) {
+        switch table.withLock({ $0.leave(key, hasWaited: hasWaited) }) {
+        case .nothing: break
+        case .scheduleCleanup: scheduleCleanup(in: session, of: client)
+        case .cleanUp: cleanUp(in: session, of: client)
         }
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
-        switch cleanup {
-        case .delete:
-            deletions.submit(QueueWrite(path: path, kind: .deletePath), in: session, deadline: deadline) { [self] in
-                // The data has changed, probably because another session's holder recorded itself there.
-                guard $0.failureCode == .badVersion else { return complete($0.failureCode) }
-                deleteIfEmpty(path, in: session, deadline: deadline, completion: complete)
-            }
-        case .inspect: deleteIfEmpty(path, in: session, deadline: deadline, completion: complete)
+    }
+
+    private func scheduleCleanup(in session: Session, of client: ZooKeeperClient) {
+        let (observer, _) = session.observe(delaysShutdown: true) { [self] event in
+            if case .shuttingDown = event { cleanUp(in: session, of: client) }
         }
+        shutdownObservers.withLock { $0.append(observer) }
+        // If the cleanup has already started, this only removes the observer.
+        guard table.withLock(\.hasUnusedPaths) else { return cleanUp(in: session, of: client) }
+        session.deferredWork.schedule { [self] in cleanUp(in: session, of: client) }
+    }
+
+    /// The requests of one cleanup, which a shutdown waits for.
+    private final class CleanupRun: Sendable {
+        let session: Session
+        let client: ZooKeeperClient
+        let deadline: ContinuousClock.Instant
+        private let observer: Session.ObserverID
+        private let pendingCount = Locked(1)
+
+        init(_ session: Session, _ client: ZooKeeperClient) {
+            (self.session, self.client, deadline) = (session, client, .now + client.configuration.requestTimeout)
+            observer = session.observe(delaysShutdown: true) { _ in }.0
+        }
+
+        func changePendingCount(by change: Int) {
+            let isComplete = pendingCount.withLock { count in
+                count += change
+                return count == 0
+            }
+            if isComplete { session.removeObserver(observer) }
+        }
+    }
+
+    private func cleanUp(in session: Session, of client: ZooKeeperClient) {
+        let run = CleanupRun(session, client)
+        // Take the observers first, because a later one belongs to paths that this cleanup may not include.
+        let observers = shutdownObservers.withLock { observers in
+            defer { observers = [] }
+            return observers
+        }
+        let cleanup = table.withLock { $0.takeCleanup() }
+        run.changePendingCount(by: cleanup.deletions.count + cleanup.inspections.count - 1)
+        for observer in observers { session.removeObserver(observer) }
+        session.batchRequests {
+            if !cleanup.deletions.isEmpty { delete(cleanup.deletions, in: run) }
+            for unused in cleanup.inspections {
+                deleteIfEmpty(unused.path, in: session, deadline: run.deadline) { [self] in
+                    complete([unused], $0, in: run)
+                }
+            }
+        }
+    }
+
+    private func delete(_ paths: [KeyTable.UnusedPath], in run: CleanupRun) {
+        run.session.submit(KeyTable.deletion(of: paths), deadline: run.deadline) { [self] result in
+            guard case .failure(let failure) = result else { return complete(paths, nil, in: run) }
+            switch KeyTable.retry(ofDeleting: paths, after: failure) {
+            case .separately: for path in paths { delete([path], in: run) }
+            case .afterInspection:
+                deleteIfEmpty(paths[0].path, in: run.session, deadline: run.deadline) { [self] in
+                    complete(paths, $0, isContention: $0 == .notEmpty, in: run)
+                }
+            case nil: complete(paths, failure.code, isContention: failure.code == .notEmpty, in: run)
+            }
+        }
+    }
+
+    private func complete(
+        _ paths: [KeyTable.UnusedPath], _ failure: ZooKeeperError.Code?, isContention: Bool = false, in run: CleanupRun
+    ) {
+        table.withLock { table in
+            for path in paths { table.completeCleanup(path, foundContender: isContention) }
+        }
+        if failure == .notAuthorized {
+            reportMissingPermission(for: paths[0].path, to: run.client.configuration.logger)
+        }
+        run.changePendingCount(by: -paths.count)
     }
 
     /// - Parameter completion: Receives `nil` if the path was deleted, and otherwise the reason why it was not.
@@ -69,13 +131,14 @@ final class KeyPaths: Sendable {
 
     /// Deletes abandoned key paths under `parent`, unless this session has done so within the last session timeout.
     func sweepIfDue(_ parent: NodePath, in session: Session, requestTimeout: Duration) {
-        let now = ContinuousClock.now
-        let next = now + session.timeout
+        let now = Uptime.now
         let isDue = nextSweeps.withLock { sweeps in
             guard sweeps[parent].map({ $0 <= now }) ?? true else { return false }
             // Forget keyed locks that are no longer used. Doing so only at these sizes keeps the average cost constant.
-            if sweeps.count.nonzeroBitCount == 1 { sweeps = sweeps.filter { $0.value > now } }
-            sweeps[parent] = next
+            if sweeps.count.nonzeroBitCount == 1 {
+                for (path, next) in sweeps.entries where next <= now { sweeps[path] = nil }
+            }
+            sweeps[parent] = now + session.timeout
             return true
         }
         guard isDue else { return }
@@ -83,7 +146,7 @@ final class KeyPaths: Sendable {
         // A process that takes one lock and exits should sweep too. A shutdown limits how long it waits for this.
         let (observer, _) = session.observe(delaysShutdown: true) { _ in }
         let sweep = Sweep(parent: parent, session: session, requestTimeout: requestTimeout, observer: observer)
-        session.submit(.children(parent, watch: nil), deadline: now + requestTimeout) { [self] result in
+        session.submit(.children(parent, watch: nil), deadline: .now + requestTimeout) { [self] result in
             guard case .success(.children(let names, _)) = result else { return session.removeObserver(observer) }
             // A random order keeps long-held keys from hiding the abandoned ones in every sweep.
             runRound(of: sweep, names.shuffled()[...])

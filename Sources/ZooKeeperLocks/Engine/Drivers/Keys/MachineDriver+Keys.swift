@@ -4,15 +4,33 @@ import ZooKeeper
 /// The extra steps for the queues of a keyed lock, whose paths exist only while they are in use.
 extension MachineDriver {
     /// Registers the contender's keys with its session. Only the first call in each session has an effect.
-    func joinKeys(_ entry: Entry) {
-        guard configuration.keyedParent != nil else { return }
-        let isNew = withCore { core in
-            defer { core.keySession = entry.session }
-            return core.keySession !== entry.session
+    ///
+    /// - Returns: Whether this is that first call, and all paths are expected to exist.
+    @discardableResult
+    func joinKeys(_ entry: Entry) -> Bool {
+        guard configuration.keyedParent != nil, withCore({ $0.keys?.entry.session !== entry.session }) else {
+            return false
         }
-        guard isNew else { return }
-        entry.session.services.keys.table.withLock { table in
-            for path in paths { table.join(path) }
+        var ids = InlineBag<KeyTable.KeyID>()
+        let expectsPaths = entry.services.keys.table.withLock { table in
+            var expectsPaths = true
+            for queue in 0..<queueCount {
+                let (id, expectsPath) = table.join(path(ofQueue: queue))
+                ids.add(id)
+                expectsPaths = expectsPaths && expectsPath
+            }
+            return expectsPaths
+        }
+        withCore { $0.keys = (entry, ids) }
+        return expectsPaths
+    }
+
+    /// Records that the contender's entry has created the path of its only key.
+    func recordKeyPathCreated(_ entry: Entry) {
+        // Hold the driver's lock, so that the contender cannot end and invalidate the ID in the meantime.
+        withCore { core in
+            guard let keys = core.keys, keys.entry.session === entry.session else { return }
+            keys.ids.forEach { id in entry.services.keys.table.withLock { $0.recordPathCreated(id) } }
         }
     }
 
@@ -42,9 +60,9 @@ extension MachineDriver {
 
     /// Starts the deletion of the key paths, after the contender's znodes have been deleted.
     func leaveKeys() {
-        guard let parent = configuration.keyedParent, let session = withCore({ $0.keySession.take() }) else { return }
-        let (keys, hasWaited) = (session.services.keys, hasWaited)
-        for path in paths { keys.leave(path, hasWaited: hasWaited, in: session, of: client) }
+        guard let parent = configuration.keyedParent, let (entry, ids) = withCore({ $0.keys.take() }) else { return }
+        let (session, keys, hasWaited) = (entry.session, entry.services.keys, hasWaited)
+        ids.forEach { keys.leave($0, hasWaited: hasWaited, in: session, of: client) }
         keys.sweepIfDue(parent, in: session, requestTimeout: client.configuration.requestTimeout)
     }
 }

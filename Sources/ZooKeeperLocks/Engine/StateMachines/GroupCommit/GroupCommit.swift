@@ -38,6 +38,7 @@ struct GroupCommit<Context: Sendable>: Sendable {
     static var maximumMembers: Int { 128 }
     /// Far below the server's default request limit of 1 MB, which leaves room for a chroot and the temporary znode.
     static var maximumSize: Int { 64 * 1024 }
+    private static var typicalMembers: Int { 8 }
     private static var maximumPenalty: Int { 1024 }
 
     /// The number of requests in flight at which further writes start to wait.
@@ -45,7 +46,8 @@ struct GroupCommit<Context: Sendable>: Sendable {
     private let injectedBugs: InjectedGroupBugs
     private var inFlight = 0
     private var open: [Member] = []
-    private var openPaths: Set<NodePath> = []
+    /// The fingerprints of the open group's paths. Searching them is much cheaper than hashing a path.
+    private var openFingerprints: [UInt64] = []
     private var openSize = 0
     /// The number of writes to send separately after the next failed transaction. It doubles with each failure and is
     /// halved by each success, so a workload in which most transactions fail costs about as much as separate requests.
@@ -65,12 +67,11 @@ struct GroupCommit<Context: Sendable>: Sendable {
         }
         let size = member.write.size
         // All znodes that one transaction creates have the same fencing token, so they must belong to different locks.
-        let repeatsPath = !openPaths.insert(member.write.path).inserted && !injectedBugs.groupsWritesToOneQueue
-        var full: [Member]?
-        if repeatsPath || open.count == Self.maximumMembers || openSize + size > Self.maximumSize {
-            full = closeGroup()
-            openPaths.insert(member.write.path)
-        }
+        let repeatsPath = hasOpenWrite(to: member.write.path) && !injectedBugs.groupsWritesToOneQueue
+        let isFull = repeatsPath || open.count == Self.maximumMembers || openSize + size > Self.maximumSize
+        let full = isFull ? closeGroup() : nil
+        if open.isEmpty { open.reserveCapacity(Self.typicalMembers) }
+        openFingerprints.append(member.write.path.fingerprint)
         open.append(member)
         openSize += size
         return full.map { .send($0) } ?? .wait
@@ -79,7 +80,13 @@ struct GroupCommit<Context: Sendable>: Sendable {
     /// Returns the open group if it writes to this queue. Send it before a write to the same queue that bypasses the
     /// groups, so that a later contender does not overtake an earlier one.
     mutating func flush(_ path: NodePath) -> [Member]? {
-        !open.isEmpty && openPaths.contains(path) ? closeGroup() : nil
+        hasOpenWrite(to: path) ? closeGroup() : nil
+    }
+
+    private func hasOpenWrite(to path: NodePath) -> Bool {
+        guard !open.isEmpty else { return false }
+        let fingerprint = path.fingerprint
+        return openFingerprints.indices.contains { openFingerprints[$0] == fingerprint && open[$0].write.path == path }
     }
 
     /// Records a response to a request with a single write, and returns the group to send next, if any.
@@ -122,11 +129,18 @@ struct GroupCommit<Context: Sendable>: Sendable {
         guard !open.isEmpty else { return nil }
         defer {
             open = []
-            openPaths.removeAll(keepingCapacity: true)
+            openFingerprints.removeAll(keepingCapacity: true)
             openSize = 0
         }
         inFlight += 1
         return open
+    }
+}
+
+extension NodePath {
+    /// A value that is equal for equal paths, and rarely for others: their length and their last eight bytes.
+    fileprivate var fingerprint: UInt64 {
+        string.withBytes { $0.suffix(8).reduce(0) { $0 &<< 8 | UInt64($1) } &+ UInt64($0.count) }
     }
 }
 

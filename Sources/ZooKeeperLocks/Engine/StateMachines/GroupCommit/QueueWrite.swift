@@ -1,19 +1,21 @@
 import ZooKeeper
 
 /// A write to one queue that can share a transaction with writes to other queues.
-struct QueueWrite: Sendable {
+///
+/// It is immutable, and a class only because it is passed on many times between its submission and its response.
+final class QueueWrite: Sendable {
     enum Kind: Sendable {
         /// Creates a contender's znode. If `createsPath` is true, the same transaction first creates the queue's path,
         /// so success shows that the contender is first.
         case enter(prefix: String, record: [UInt8], acl: [ACL], createsPath: Bool)
         /// Deletes a contender's znode.
-        case leave(name: String)
-        /// Deletes the queue's path, which fails unless the queue is empty and its data is unchanged.
-        case deletePath
+        case leave(node: NodePath)
     }
 
     struct Outcome: Sendable {
         var response = QueueMachine.QueueResponse.done
+        /// The path of the znode that an entry created.
+        var node: NodePath?
         /// Whether the transaction's temporary znode used up the next sequence number of this queue.
         var skipsSequenceNumber = false
 
@@ -26,8 +28,17 @@ struct QueueWrite: Sendable {
         }
     }
 
-    var path: NodePath
-    var kind: Kind
+    let path: NodePath
+    let kind: Kind
+    /// The number of operations in a transaction, which is 2 if the write creates the queue's path.
+    private let operationCount: Int
+    private let isEntry: Bool
+
+    init(path: NodePath, kind: Kind) {
+        (self.path, self.kind) = (path, kind)
+        (isEntry, operationCount) =
+            if case .enter(_, _, _, let createsPath) = kind { (true, createsPath ? 2 : 1) } else { (false, 1) }
+    }
 
     /// An upper bound for the number of bytes that this write adds to a transaction, not counting a chroot.
     var size: Int {
@@ -45,8 +56,7 @@ struct QueueWrite: Sendable {
         case .enter(let prefix, let record, let acl, createsPath: false):
             .create(path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
         case .enter: Self.transaction([self])
-        case .leave(let name): .delete(path.appending(unchecked: name), version: nil)
-        case .deletePath: .delete(path, version: 0)
+        case .leave(let node): .delete(node, version: nil)
         }
     }
 
@@ -68,20 +78,17 @@ struct QueueWrite: Sendable {
                 operations.append(
                     .create(write.path.appending(unchecked: prefix), data: record, mode: .ephemeralSequential, acl: acl)
                 )
-            case .leave(let name): operations.append(.delete(write.path.appending(unchecked: name), version: nil))
-            case .deletePath: operations.append(.delete(write.path, version: 0))
+            case .leave(let node): operations.append(.delete(node, version: nil))
             }
         }
         if let host = writes.first(where: \.isEntry) {
             let temporary = host.path.appending(unchecked: "_t_")
-            operations.append(.create(temporary, data: [], mode: .ephemeral, acl: [ACL].sharedOpen))
+            operations.append(.create(temporary, data: [], mode: .ephemeral, acl: .sharedOpen))
             operations.append(.set(temporary, data: [], version: nil))
             operations.append(.delete(temporary, version: nil))
         }
         return .commit(operations)
     }
-
-    private var isEntry: Bool { if case .enter = kind { true } else { false } }
 
     // MARK: Responses
 
@@ -89,7 +96,7 @@ struct QueueWrite: Sendable {
     func outcome(of result: RequestResult) -> Result<Outcome, RequestFailure> {
         switch (result, kind) {
         case (.success(.created(let node, let stat)), .enter):
-            .success(Outcome(response: .created(.init(name: String(node.name), czxid: stat.czxid))))
+            .success(Outcome(response: .created(.init(name: String(node.name), czxid: stat.czxid)), node: node))
         case (.success(let reply), .enter):
             Self.outcomes(of: [self], reply)?.first.map { .success($0) } ?? .failure(.unexpectedReply)
         case (.success, _): .success(Outcome())
@@ -105,20 +112,21 @@ struct QueueWrite: Sendable {
     /// Interprets the response to ``transaction(_:)``, or returns `nil` if the response does not match it.
     static func outcomes(of writes: [QueueWrite], _ reply: Reply) -> [Outcome]? {
         guard case .committed(let results) = reply else { return nil }
-        var remaining = results[...]
+        var (end, zxid) = (0, Int64?.none)
+        if case .set(let stat)? = results.dropLast().last { zxid = stat.mzxid }
         var outcomes: [Outcome] = []
         outcomes.reserveCapacity(writes.count)
         var isFirstEntry = true
         for write in writes {
-            if case .enter(_, _, _, createsPath: true) = write.kind { remaining = remaining.dropFirst() }
-            guard let result = remaining.popFirst() else { return nil }
+            end += write.operationCount
+            guard end <= results.count else { return nil }
             guard write.isEntry else {
                 outcomes.append(Outcome())
                 continue
             }
-            guard case .created(let node) = result, case .set(let stat)? = results.dropLast().last else { return nil }
-            let own = QueueMachine.OwnNode(name: String(node.name), czxid: stat.mzxid)
-            outcomes.append(Outcome(response: .created(own), skipsSequenceNumber: isFirstEntry))
+            guard case .created(let node) = results[end - 1], let zxid else { return nil }
+            let own = QueueMachine.OwnNode(name: String(node.name), czxid: zxid)
+            outcomes.append(Outcome(response: .created(own), node: node, skipsSequenceNumber: isFirstEntry))
             isFirstEntry = false
         }
         return outcomes

@@ -4,43 +4,92 @@ import ZooKeeper
 ///
 /// A key's path exists only while the key is in use. The table predicts whether a path exists, which selects the
 /// cheapest way to enter its queue, and decides when to delete it. A wrong prediction costs time but is never unsafe.
+///
+/// Unused paths are collected and deleted in one transaction. A separate write for each would delay the session's next
+/// acquire by a disk sync, and a key that is used again in the meantime keeps its path.
 struct KeyTable: Sendable {
-    /// How to delete a key's path after the session's last contender has left.
-    enum Cleanup: Hashable, Sendable {
-        /// The session created the path and saw no other contender, so the deletion will probably succeed.
-        case delete
-        /// Read the path first. It may have other contenders, or it may hold an application's data.
-        case inspect
+    /// Refers to a key without hashing its path. It is valid until the contender has left or the cleanup is complete.
+    struct KeyID: Hashable, Sendable {
+        private let value: Int32
+
+        fileprivate init(index: Int) { value = Int32(index) }
+        fileprivate var index: Int { Int(value) }
+    }
+
+    struct UnusedPath: Hashable, Sendable {
+        var id: KeyID
+        var path: NodePath
+    }
+
+    /// The paths to delete now. Call ``KeyTable/completeCleanup(_:foundContender:)`` for each of them afterwards.
+    struct Cleanup: Hashable, Sendable {
+        /// The session created these paths and saw no other contender, so their deletion will probably succeed.
+        var deletions: [UnusedPath] = []
+        /// These paths must be read first. They may have other contenders, or hold an application's data.
+        var inspections: [UnusedPath] = []
+    }
+
+    /// What the driver must do after a contender has left.
+    enum Departure: Hashable, Sendable {
+        case nothing
+        /// The path is the only unused one. Call ``KeyTable/takeCleanup()`` after a short delay.
+        case scheduleCleanup
+        /// Call ``KeyTable/takeCleanup()`` now.
+        case cleanUp
     }
 
     private struct Key: Sendable {
+        var path: NodePath
         var contenders = 0
-        var pendingCleanups = 0
-        var cleanup = Cleanup.inspect
+        var cleanupsInFlight = 0
+        var isListedAsUnused = false
+        var needsInspection = true
     }
 
+    /// Another session's entry fails its first attempt if it meets an unused path, so only a few may accumulate.
+    static let maximumUnusedPaths = 32
     static let maximumContendedKeys = 1024
 
-    private var keys: [NodePath: Key] = [:]
+    private var keys: [Key] = []
+    private var ids: [NodePath: KeyID] = [:]
+    /// The elements of `keys` that can be reused.
+    private var free: [KeyID] = []
+    /// The keys whose last contender has left since the previous cleanup. Some may be in use again.
+    private var unused: [KeyID] = []
     /// Keys that another session was found to use. Their writes stay out of shared transactions, which they would fail.
     private var contended: Set<NodePath> = []
 
     /// The number of paths that the table remembers.
-    var count: Int { keys.count + contended.count }
+    var count: Int { ids.count + contended.count }
 
-    func isInUse(_ path: NodePath) -> Bool { keys[path] != nil }
+    var hasUnusedPaths: Bool { !unused.isEmpty }
+
+    func isInUse(_ path: NodePath) -> Bool { ids[path] != nil }
 
     /// Returns whether a new contender should create the path in the transaction that creates its znode.
     func expectsMissingPath(_ path: NodePath) -> Bool {
-        keys[path] == nil && (contended.isEmpty || !contended.contains(path))
+        ids[path] == nil && (contended.isEmpty || !contended.contains(path))
     }
 
-    mutating func join(_ path: NodePath) {
-        keys[path, default: Key()].contenders += 1
+    /// Records a new contender.
+    ///
+    /// - Returns: The key, and whether its path is expected to exist when the contender's entry reaches the server.
+    mutating func join(_ path: NodePath) -> (id: KeyID, expectsPath: Bool) {
+        // Most keys are new, so assume that and hash the path only once.
+        let spare = free.last ?? KeyID(index: keys.count)
+        guard let id = ids.updateValue(spare, forKey: path) else {
+            let key = Key(path: path, contenders: 1)
+            if free.popLast() == nil { keys.append(key) } else { keys[spare.index] = key }
+            return (spare, false)
+        }
+        ids[path] = id
+        let key = keys[id.index]
+        keys[id.index].contenders += 1
+        return (id, key.contenders > 0 || key.cleanupsInFlight == 0 && !contended.contains(path))
     }
 
-    mutating func recordPathCreated(_ path: NodePath) {
-        keys[path]?.cleanup = .delete
+    mutating func recordPathCreated(_ id: KeyID) {
+        keys[id.index].needsInspection = false
     }
 
     mutating func recordContention(_ path: NodePath) {
@@ -52,23 +101,67 @@ struct KeyTable: Sendable {
         contended.removeAll()
     }
 
-    /// Records that a contender has left the queue. If it returns a cleanup, call ``completeCleanup(_:)`` afterwards.
-    mutating func leave(_ path: NodePath, hasWaited: Bool) -> Cleanup? {
-        guard let index = keys.index(forKey: path) else { return nil }
-        var key = keys.values[index]
-        defer { keys.values[index] = key }
-        key.contenders -= 1
-        if hasWaited { key.cleanup = .inspect }
-        guard key.contenders == 0 else { return nil }
-        key.pendingCleanups += 1
-        defer { key.cleanup = .inspect }
-        return key.cleanup
+    /// Records that a contender has left the queue.
+    mutating func leave(_ id: KeyID, hasWaited: Bool) -> Departure {
+        keys[id.index].contenders -= 1
+        if hasWaited { keys[id.index].needsInspection = true }
+        guard keys[id.index].contenders == 0, !keys[id.index].isListedAsUnused else { return .nothing }
+        keys[id.index].isListedAsUnused = true
+        unused.append(id)
+        if unused.count >= Self.maximumUnusedPaths { return .cleanUp }
+        return unused.count == 1 ? .scheduleCleanup : .nothing
     }
 
-    mutating func completeCleanup(_ path: NodePath) {
-        guard let index = keys.index(forKey: path) else { return }
-        keys.values[index].pendingCleanups -= 1
-        if keys.values[index].contenders == 0, keys.values[index].pendingCleanups == 0 { keys.remove(at: index) }
+    /// Returns the paths that are still unused, and records that their deletion has begun.
+    mutating func takeCleanup() -> Cleanup {
+        var cleanup = Cleanup()
+        cleanup.deletions.reserveCapacity(unused.count)
+        for id in unused {
+            keys[id.index].isListedAsUnused = false
+            guard keys[id.index].contenders == 0 else { continue }
+            let path = UnusedPath(id: id, path: keys[id.index].path)
+            if keys[id.index].needsInspection {
+                cleanup.inspections.append(path)
+            } else {
+                cleanup.deletions.append(path)
+            }
+            keys[id.index].cleanupsInFlight += 1
+            keys[id.index].needsInspection = true
+        }
+        unused.removeAll(keepingCapacity: true)
+        return cleanup
+    }
+
+    mutating func completeCleanup(_ unused: UnusedPath, foundContender: Bool = false) {
+        if foundContender { recordContention(unused.path) }
+        let index = unused.id.index
+        keys[index].cleanupsInFlight -= 1
+        guard keys[index].contenders == 0, keys[index].cleanupsInFlight == 0, !keys[index].isListedAsUnused else {
+            return
+        }
+        _ = ids.removeValue(forKey: unused.path)
+        keys[index].path = .root
+        free.append(unused.id)
+    }
+
+    // MARK: Requests
+
+    /// Returns the request that deletes these paths. It fails unless all are empty and their data is unchanged.
+    static func deletion(of paths: [UnusedPath]) -> Request {
+        paths.count == 1 ? .delete(paths[0].path, version: 0) : .commit(paths.map { .delete($0.path, version: 0) })
+    }
+
+    enum Retry {
+        /// The failure of the transaction concerns at most one path, so delete each with a request of its own.
+        case separately
+        /// The data has changed, probably because another session's holder recorded itself there.
+        case afterInspection
+    }
+
+    /// Returns how to retry a ``deletion(of:)`` that has failed, or `nil` if the paths are left to a later sweep.
+    static func retry(ofDeleting paths: [UnusedPath], after failure: RequestFailure) -> Retry? {
+        guard paths.count > 1 else { return failure.code == .badVersion ? .afterInspection : nil }
+        return failure.outcomeIsUnknown ? nil : .separately
     }
 
     /// Returns the request that deletes an inspected path, or `nil` unless it is the empty queue of a lock.

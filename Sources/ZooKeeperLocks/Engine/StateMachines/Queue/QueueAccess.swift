@@ -32,11 +32,13 @@ enum QueueAccess {
     }
 
     /// Returns how to perform the `create` action that `machine` has just returned.
-    static func entry(of machine: borrowing QueueMachine) -> Entry {
+    ///
+    /// - Parameter expectsKeyPath: Whether the session's ``KeyTable`` expects the key's path to exist.
+    static func entry(of machine: borrowing QueueMachine, expectsKeyPath: Bool = false) -> Entry {
         let isKey = machine.policy.pathIsTemporary
         if machine.expectsEmptyQueue { return .grouped(createsPath: isKey) }
         // If a plain lock's path keeps disappearing, a keyed lock probably uses the same path.
-        return .direct(createsPathAhead: isKey || machine.parentAttempts > 1)
+        return .direct(createsPathAhead: isKey && !expectsKeyPath || machine.parentAttempts > 1)
     }
 
     /// Returns how to enter several queues in one transaction, which never joins a group.

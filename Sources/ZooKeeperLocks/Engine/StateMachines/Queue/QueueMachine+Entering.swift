@@ -41,18 +41,31 @@ extension QueueMachine {
             refreshPosition()
             return leave(own)
         }
-        transition(to: .entering(created: result, listed: expectsEmptyQueue ? listing(after: result, isFirst) : listed))
+        if expectsEmptyQueue, isFirst, case .success(let own) = result, let name = ContenderName(own.name),
+            name.sequence != .last
+        {
+            return grantAsOnlyContender(own, name)
+        }
+        transition(to: .entering(created: result, listed: expectsEmptyQueue ? listing(after: result) : listed))
         handleCreateResult()
     }
 
-    /// Returns the listing that the create response implies. If it implies none, this requests a real listing and
+    /// Does what ``decide(_:_:)`` would do with a listing that contains only the contender's znode.
+    private mutating func grantAsOnlyContender(_ own: OwnNode, _ name: ContenderName) {
+        let view = QueueView(head: name)
+        (expectsEmptyQueue, attempts, parentAttempts) = (false, 0, 0)
+        (lastKnownPosition, firstNode) = (view.summary, name)
+        actions.append(.notifyPosition(own, view))
+        grant(own)
+    }
+
+    /// Returns the failure of a create request as that of the listing. After a success, this requests a listing and
     /// returns `nil`.
-    private mutating func listing(
-        after created: Result<OwnNode, RequestFailure>, _ isFirst: Bool
-    ) -> Result<QueueListing, RequestFailure>? {
+    private mutating func listing(after created: Result<OwnNode, RequestFailure>) -> Result<
+        QueueListing, RequestFailure
+    >? {
         expectsEmptyQueue = false
         switch created {
-        case .success(let own) where isFirst: return .success([own.name])
         case .failure(let failure): return .failure(failure)
         case .success:
             list()

@@ -42,6 +42,9 @@ struct QueueView: Hashable, Sendable {
     var earlierDuplicate: ContenderName?
     var laterDuplicates: [ContenderName] = []
 
+    /// Creates the view of a contender that is alone in its queue.
+    init(head: ContenderName) { self.head = head }
+
     /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`
     /// because another client deleted it.
     ///

@@ -32,6 +32,11 @@ import ZooKeeper
             ])
     }
 
+    @Test func keyWhosePathIsExpectedIsEnteredWithoutCreatingIt() {
+        let machine = entering(key, expectsEmptyQueue: false)
+        #expect(QueueAccess.entry(of: machine, expectsKeyPath: true) == .direct(createsPathAhead: false))
+    }
+
     @Test func severalQueuesGetTheirPathsAheadOnlyIfTheyAreUnpinnedKeys() {
         let entries = [(key, false), (key, true), (.exclusive, false)].map {
             QueueAccess.entry(ofSeveralQueuesWith: $0, arePathsPinned: $1)

@@ -1,0 +1,73 @@
+import Testing
+import ZooKeeper
+
+@testable import ZooKeeperLocks
+
+@Suite struct KeyTableTests {
+    private let path = NodePath(unchecked: "/orders/1")
+
+    /// Joins a key, creates its path and leaves it.
+    private func use(_ path: NodePath, in table: inout KeyTable) -> KeyTable.Departure {
+        let id = table.join(path).id
+        table.recordPathCreated(id)
+        return table.leave(id, hasWaited: false)
+    }
+
+    @Test func unusedPathsAreCollectedUpToTheLimitAndDeletedInOneTransaction() {
+        var table = KeyTable()
+        let paths = (0..<KeyTable.maximumUnusedPaths).map { NodePath(unchecked: "/orders/\($0)") }
+        let departures = paths.map { use($0, in: &table) }
+        #expect(departures == [.scheduleCleanup] + Array(repeating: .nothing, count: paths.count - 2) + [.cleanUp])
+
+        let cleanup = table.takeCleanup()
+        #expect(cleanup.inspections.isEmpty && !table.hasUnusedPaths)
+        guard case .commit(let operations) = KeyTable.deletion(of: cleanup.deletions) else {
+            Issue.record("the deletion is not a transaction")
+            return
+        }
+        #expect(operations == paths.map { .delete($0, version: 0) })
+    }
+
+    @Test func keyThatIsUsedAgainKeepsItsPathUntilItIsLeftAgain() {
+        var table = KeyTable()
+        _ = use(path, in: &table)
+        #expect(!table.expectsMissingPath(path))
+        let (id, expectsPath) = table.join(path)
+        #expect(expectsPath)
+        #expect(table.takeCleanup() == KeyTable.Cleanup())
+
+        #expect(table.leave(id, hasWaited: false) == .scheduleCleanup)
+        #expect(table.takeCleanup().deletions.map(\.path) == [path])
+    }
+
+    @Test func pathIsNotExpectedWhileItsDeletionIsInFlightOrOtherSessionsUseIt() {
+        var (deleting, shared) = (KeyTable(), KeyTable())
+        _ = (use(path, in: &deleting), use(path, in: &shared))
+        _ = deleting.takeCleanup()
+        shared.recordContention(path)
+        #expect(!deleting.join(path).expectsPath)
+        #expect(!shared.join(path).expectsPath)
+    }
+
+    @Test func completedCleanupDoesNotForgetAKeyThatIsListedAgain() throws {
+        var table = KeyTable()
+        _ = use(path, in: &table)
+        let first = try #require(table.takeCleanup().deletions.first)
+        _ = table.leave(table.join(path).id, hasWaited: false)
+        table.completeCleanup(first)
+        _ = use(NodePath(unchecked: "/orders/2"), in: &table)
+        #expect(table.takeCleanup().inspections.map(\.path) == [path])
+    }
+
+    @Test func tableForgetsKeysAndBoundsTheContendedOnes() {
+        var table = KeyTable()
+        for key in 0..<5000 {
+            let path = NodePath(unchecked: "/\(key)")
+            _ = table.leave(table.join(path).id, hasWaited: true)
+            let inspections = table.takeCleanup().inspections
+            #expect(inspections.map(\.path) == [path])
+            for unused in inspections { table.completeCleanup(unused, foundContender: true) }
+        }
+        #expect(table.count <= KeyTable.maximumContendedKeys)
+    }
+}
