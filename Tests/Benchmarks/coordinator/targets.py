@@ -41,10 +41,11 @@ ALL["W3a-100"]["redis"] = Target(0.1)
 ALL["W11"] = {"floor-fast": Target(0.01)}
 ALL["W4-64"]["etcd"] = Target(1.5, at_least=True)
 ALL["W12-64"] = {
-    "etcd": Target(1.5, at_least=True),
+    "etcd": Target(2.5, at_least=True),
     "curator": Target(4, at_least=True),
     "go-zookeeper": Target(4, at_least=True),
 }
+ALL["W12-1"] = {"etcd": Target(1)}
 # With --earlier, the free-lock and handover latencies must stay within noise of that commit.
 for _name in ("W1", "W2", "W3a-10", "W3a-100", "W3a-1000", "W3a-5000"):
     ALL[_name]["earlier"] = Target(1.05)
@@ -54,9 +55,13 @@ ALL["W12-hot"] = {"ours-unkeyed": Target(1, at_least=True)}
 
 # What is nearly the same on every machine, and may not grow unnoticed: a tenth more than the most that was measured.
 GUARDED = {
-    "W9": ("allocations for an acquire and release of a free lock", 90),
-    "W9-instructions": ("instructions for the same", 120_000),
-    "W9-contended": ("instructions, of eight sessions on one lock", 330_000),
+    "W9": ("allocations for an acquire and release of a free lock", 57),
+    "W9-instructions": ("instructions for the same", 98_000),
+    "W9-contended": ("instructions, of eight sessions on one lock", 300_000),
+    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 124_000),
+    "W9-keys-allocations": ("allocations for the same", 54),
+    "W9-idle": ("instructions for withLock on an idle lock", 130_000),
+    "W9-handover": ("instructions for a place in a queue and its handover", 345_000),
 }
 
 
@@ -104,7 +109,7 @@ def across(summary, ours="ours"):
         check("W6 longest wait over that with Redis, < 1", ratio, ratio < 1)
     if (etcd := row("W12-64", "etcd")) and "ratio_quartiles" in etcd:
         ratio = etcd["ratio_quartiles"][1]
-        check("W12-64 cycles per second relative to etcd, stretch goal ≥ 2", ratio, ratio >= 2)
+        check("W12-64 cycles per second relative to etcd, stretch goal ≥ 3", ratio, ratio >= 3)
     if queue := row("W8-100"):
         requests = queue["also"]["requests"]
         check("W8 requests for a contended acquire and release, ≤ 7", requests, requests <= 7.05)
@@ -115,6 +120,9 @@ def across(summary, ours="ours"):
     if free := row("W8-1"):
         requests = free["also"]["requests"]
         check("W8 requests for an acquire and release of a free lock, ≤ 4", requests, requests <= 4.05)
+    if idle := row("W8-idle"):
+        requests = idle["also"]["requests"]
+        check("W8 requests for an acquire and release of an idle lock, ≤ 3", requests, requests <= 3.3)
     for workload, (text, limit) in GUARDED.items():
         if counted := row(workload):
             check(f"W9 {text}, ≤ {limit:,}", counted["median"], counted["median"] <= limit)
