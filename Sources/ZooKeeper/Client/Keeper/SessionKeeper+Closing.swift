@@ -39,6 +39,7 @@ extension SessionKeeper {
         let error = ZooKeeperError(.closed, operation: "connect")
         failFirstConnection(error)
         for (_, handler) in waiting { handler(.failure(error)) }
+        session?.deferredWork.runBeforeClose()
         session?.end(.closed)
         let finished = finished
         Task {

@@ -13,6 +13,7 @@ package final class DeferredWork: Sendable {
     private struct Item {
         /// The number of the timer's run from which the item is due.
         var due: UInt64
+        var runsOnClose: Bool
         var body: @Sendable () -> Void
     }
 
@@ -25,11 +26,18 @@ package final class DeferredWork: Sendable {
     private let state = Locked(State())
 
     /// Runs `body` on the timer thread after at least this many intervals, and at most one more.
+    ///
+    /// - Parameter runsOnClose: Whether closing the client runs `body` early, while it can still send requests.
     @discardableResult
-    package func schedule(afterIntervals count: UInt64 = 1, _ body: @escaping @Sendable () -> Void) -> ID {
+    package func schedule(
+        afterIntervals count: UInt64 = 1, runsOnClose: Bool = false, _ body: @escaping @Sendable () -> Void
+    ) -> ID {
         let (key, needsTimer) = state.withLock { state in
             defer { state.hasTimer = true }
-            return (state.items.insert(Item(due: state.runCount + count + 1, body: body)), !state.hasTimer)
+            return (
+                state.items.insert(Item(due: state.runCount + count + 1, runsOnClose: runsOnClose, body: body)),
+                !state.hasTimer
+            )
         }
         if needsTimer { scheduleTimer() }
         return ID(key: key)
@@ -40,6 +48,11 @@ package final class DeferredWork: Sendable {
         // Release the closure outside the lock, because a deinitializer may run.
         let item = state.withLock { $0.items.remove(id.key) }
         _ = item
+    }
+
+    /// Runs the items that must not wait for the timer, because the session is about to be closed.
+    func runBeforeClose() {
+        for item in state.withLock({ $0.items.removeAll(where: \.runsOnClose) }) { item.body() }
     }
 
     private func scheduleTimer() {

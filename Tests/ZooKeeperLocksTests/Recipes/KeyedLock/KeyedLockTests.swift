@@ -158,6 +158,22 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func closeSendsTheDeletionOfACollectedKeyPath() async throws {
+        let ensemble = MemoryEnsemble()
+        let client = try await ensemble.connect()
+        let orders = try client.keyedLock("/orders")
+        try await client.create(orders.path)
+        let lease = try await orders.acquire("a")
+        await lease.release()
+        // The path is collected just after the release has returned.
+        await withCheckedContinuation { idle in lease.contender.driver.whenIdle { idle.resume() } }
+        await client.close()
+        try await ensemble.with { client in
+            let stat = try await client.exists(orders.path)
+            #expect(stat?.numChildren == 0)
+        }
+    }
+
     @Test func nestedRequestJoinsAReentrantKeyAndFailsOtherwise() async throws {
         try await MemoryEnsemble().with { client in
             var options = KeyedLock.Options()
