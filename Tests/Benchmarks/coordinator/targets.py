@@ -122,7 +122,7 @@ def across(summary, ours="ours"):
         check("W8 requests for an acquire and release of a free lock, ≤ 4", requests, requests <= 4.05)
     if idle := row("W8-idle"):
         requests = idle["also"]["requests"]
-        check("W8 requests for an acquire and release of an idle lock, ≤ 3", requests, requests <= 3.3)
+        check("W8 requests for an acquire and release of an idle lock, ≤ 3.3", requests, requests <= 3.3)
     for workload, (text, limit) in GUARDED.items():
         if counted := row(workload):
             check(f"W9 {text}, ≤ {limit:,}", counted["median"], counted["median"] <= limit)
