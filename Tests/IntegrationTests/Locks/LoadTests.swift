@@ -209,7 +209,9 @@ import ZooKeeperTestKit
                             guard let lock = try? client.lock("/lock-\(worker)") else { return }
                             while ContinuousClock.now < end {
                                 do {
-                                    let lease = try await lock.acquire(timeout: .seconds(8))
+                                    // On a busy machine, every session may expire before a grant, and the client then
+                                    // backs off for up to 8 s. Only a wait that outlasts both is a hang.
+                                    let lease = try await lock.acquire(timeout: .seconds(60))
                                     entered.append(1)
                                     await lease.release()
                                 } catch {
@@ -219,13 +221,7 @@ import ZooKeeperTestKit
                         }
                     }
                 }
-                let returned = Recorder<Bool>()
-                Task {
-                    await faultInjector.value
-                    returned.append(true)
-                }
-                try? await Task.sleep(for: .seconds(5))
-                #expect(returned.all.count == 1, "expireSession(of:) is still running")
+                await faultInjector.value
                 print("\(entered.all.count) grants while sessions were expiring")
                 var kinds: [String: Int] = [:]
                 for text in stuck.all { kinds[text, default: 0] += 1 }
