@@ -26,9 +26,9 @@ extension SessionKeeper {
                 let probe = try? Session(
                     over: makeNetworkTransport(to: hosts), timeout: configuration.sessionTimeout,
                     credentials: core.withLock { $0.credentials }, logger: logger,
-                    observer: { [weak session] probe, event in
+                    observer: { [reference = session.reference] probe, event in
                         switch event {
-                        case .ended(let code) where code.requiresAuthentication: session?.end(code)
+                        case .ended(let code) where code.requiresAuthentication: reference.session?.end(code)
                         case .suspended: probe.end(.closed)
                         case .connected, .ended, .shuttingDown: break
                         }

@@ -33,8 +33,8 @@ extension SessionKeeper {
                 over: makeSessionTransport(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
                 timeout: configuration.sessionTimeout,
                 credentials: credentials, logger: logger,
-                observer: { [weak self, weak session] probe, event in
-                    guard let self, let session else { return }
+                observer: { [weak self, reference = session.reference] probe, event in
+                    guard let self, let session = reference.session else { return }
                     probeChanged(probe, event, for: session, epoch)
                 })
         else { return scheduleProbe(session, epoch: epoch) }

@@ -37,8 +37,10 @@ extension SessionKeeper {
             case .failure:
                 // If the connection was lost, the next one is verified when it opens. Otherwise the server was too
                 // busy, so retry.
-                TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self, weak session] in
-                    guard let self, let session, session.epoch == epoch, session.connectionStatus == .connected else {
+                TimerThread.shared.schedule(at: .now + .seconds(1)) { [weak self, reference = session.reference] in
+                    guard let self, let session = reference.session, session.epoch == epoch,
+                        session.connectionStatus == .connected
+                    else {
                         return
                     }
                     if core.withLock({ $0.establishedSession !== session }) { verifySession(session, epoch: epoch) }

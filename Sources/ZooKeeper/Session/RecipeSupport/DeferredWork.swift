@@ -11,8 +11,7 @@ package final class DeferredWork: Sendable {
     package static let interval = Duration.milliseconds(25)
 
     private struct Item {
-        /// The number of the timer's run from which the item is due.
-        var due: UInt64
+        var due: Uptime
         var runsOnClose: Bool
         var body: @Sendable () -> Void
     }
@@ -20,7 +19,6 @@ package final class DeferredWork: Sendable {
     private struct State {
         var items = SlotArray<Item>()
         var hasTimer = false
-        var runCount: UInt64 = 0
     }
 
     private let state = Locked(State())
@@ -32,12 +30,10 @@ package final class DeferredWork: Sendable {
     package func schedule(
         afterIntervals count: UInt64 = 1, runsOnClose: Bool = false, _ body: @escaping @Sendable () -> Void
     ) -> ID {
+        let item = Item(due: .now + Self.interval * count, runsOnClose: runsOnClose, body: body)
         let (key, needsTimer) = state.withLock { state in
             defer { state.hasTimer = true }
-            return (
-                state.items.insert(Item(due: state.runCount + count + 1, runsOnClose: runsOnClose, body: body)),
-                !state.hasTimer
-            )
+            return (state.items.insert(item), !state.hasTimer)
         }
         if needsTimer { scheduleTimer() }
         return ID(key: key)
@@ -60,9 +56,9 @@ package final class DeferredWork: Sendable {
     }
 
     private func runDueItems() {
+        let now = Uptime.now
         let (items, needsTimer) = state.withLock { state in
-            state.runCount += 1
-            let items = state.items.removeAll { [count = state.runCount] in $0.due <= count }
+            let items = state.items.removeAll { $0.due <= now }
             state.hasTimer = state.items.count > 0
             return (items, state.hasTimer)
         }

@@ -15,6 +15,17 @@ import Testing
         #expect(await ran.value() >= DeferredWork.interval * 3)
     }
 
+    @Test func lateTimerRunsEveryItemWhoseTimeHasPassed() async {
+        let (work, ran) = (DeferredWork(), Promise<Bool>())
+        work.schedule {
+            work.schedule(afterIntervals: 3) { ran.resolve(true) }
+            // Delay the timer thread, as a throttled CPU would.
+            Latch().wait(atMost: DeferredWork.interval * 4)
+            work.schedule { ran.resolve(false) }
+        }
+        #expect(await ran.value())
+    }
+
     @Test func cancelledItemDoesNotRun() async {
         let (work, finished) = (DeferredWork(), Promise<Bool>())
         // On the timer thread, the item cannot become due before it is cancelled.
