@@ -89,6 +89,7 @@ def _build_earlier(commit):
     try:
         return _build_ours(current)
     except Missing:
+        print(f"today's contender does not compile at {commit}: using that commit's, whose workloads may differ", file=sys.stderr)
         return _build_ours(own)
 
 

@@ -87,7 +87,7 @@ class Witness:
         """Returns how many key paths were created under `parent`, and how many remain after any background deletion."""
         previous, (made, left) = None, self.entries(parent, 1)
         while left and left != previous:
-            time.sleep(0.05)
+            time.sleep(0.15)
             previous, (made, left) = left, self.entries(parent, 1)
         return made, left
 

@@ -109,7 +109,7 @@ def key_name(request, task, cycle):
 
 
 def _keys(name, title, tasks, cycles, hot_keys=0):
-    figure, unit, rounds = (_rate, "cycles/s", (8, 3)) if tasks > 1 else (_median, "µs p50", (12, 4))
+    figure, unit, rounds = (_rate, "cycles/s", (8, 3)) if tasks > 1 else (_whole_mean, "µs mean", (12, 4))
     return Workload(
         name, "W12", f"W12 {title}",
         {"workload": "keys", "tasks": tasks, "cycles": cycles, "hot_keys": hot_keys, "hot_interval": HOT_INTERVAL},
