@@ -20,6 +20,24 @@ import ZooKeeper
         }
     }
 
+    @Test func eachCreateOfATransactionKeepsItsOwnACLAndMode() async throws {
+        try await SharedServer.withClient { client in
+            let mixed = [ACL.readable, ACL([.admin, .delete], scheme: "world", id: "anyone")]
+            let nodes: [(path: NodePath, mode: CreateMode, acl: [ACL])] = [
+                (try NodePath("/a"), .persistent, [.open]), (try NodePath("/b"), .ephemeral, mixed),
+                (try NodePath("/c"), .ephemeral, [.open]), (try NodePath("/d"), .persistent, [.readable]),
+            ]
+            var transaction = Transaction()
+            for node in nodes { transaction.create(node.path, mode: node.mode, acl: node.acl) }
+            try await client.commit(transaction)
+            for node in nodes {
+                let (acl, stat) = try await client.acl(of: node.path)
+                #expect(acl == node.acl)
+                #expect((stat.ephemeralOwner != 0) == (node.mode == .ephemeral))
+            }
+        }
+    }
+
     @Test func digestCredentialGrantsAccessAcrossSessions() async throws {
         try await SharedServer.withRoot { configuration in
             var ours = configuration

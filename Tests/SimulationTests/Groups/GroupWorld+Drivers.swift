@@ -137,15 +137,12 @@ extension GroupWorld {
         case .response(.cleanup(let paths), .success):
             for path in paths { clients[client].keys.completeCleanup(path) }
         case .response(.cleanup(let paths), .failure(let failure)):
-            switch KeyTable.retry(ofDeleting: paths, after: failure) {
-            case .separately:
-                failedCleanups += 1
-                for path in paths { delete([path], in: client) }
-            case .afterInspection: inspect(paths[0], in: client)
-            case nil:
-                for path in paths {
-                    clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
-                }
+            let retry = KeyTable.retry(ofDeleting: paths, after: failure)
+            if !retry.deletions.isEmpty { failedCleanups += 1 }
+            for group in retry.deletions { delete(group, in: client) }
+            for path in retry.inspections { inspect(path, in: client) }
+            for path in retry.abandoned {
+                clients[client].keys.completeCleanup(path, foundContender: failure.code == .notEmpty)
             }
         case .response(.ignored, _): break
         }

@@ -8,6 +8,7 @@ protocol ContenderMachine: Sendable {
     associatedtype Subscriptions: SessionSubscriptions
 
     var isEnded: Bool { get }
+    var hasWaited: Bool { get }
     var subscriptions: Subscriptions { get }
     /// Empty between events. The driver can store an emptied result here, so that the next event reuses its capacity.
     var actions: [Action] { get set }

@@ -16,7 +16,8 @@ extension MachineDriver {
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
-        let (contender, hasFinishedWait) = withCore { ($0.contender, $0.hasFinishedWait) }
+        // If the machine has ended, `end()` follows. It resumes the release once the keys have been handed to a cleanup.
+        let (contender, hasFinishedWait) = withCore { ($0.machine.isEnded ? nil : $0.contender, $0.hasFinishedWait) }
         if !hasFinishedWait {
             let delay = reason == .timedOut ? admissionDelay : nil
             finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
@@ -83,6 +84,7 @@ extension MachineDriver {
 
     func endLease(_ reason: LossReason) { post(.leaseEnded(reason)) }
     var isEnded: Bool { withCore { $0.machine.isEnded } }
+    var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
     func whenIdle(_ body: @escaping @Sendable () -> Void) {
         let isBusy = withCore { core in

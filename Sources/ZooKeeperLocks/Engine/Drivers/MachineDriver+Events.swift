@@ -34,8 +34,9 @@ extension MachineDriver {
                 if actions.capacity > 0 { swap(&core.machine.actions, &actions) }
                 guard !core.inbox.isEmpty else {
                     core.isBusy = false
-                    // Free the buffer, which would waste memory in each of thousands of waiting contenders.
+                    // Free the buffers, which would waste memory in each of thousands of waiting contenders.
                     core.inbox = []
+                    if !core.hasFinishedWait, core.machine.hasWaited { core.machine.actions = [] }
                     swap(&taskToResume, &core.taskToResume)
                     swap(&idleHandlers, &core.idleHandlers)
                     return false

@@ -56,7 +56,6 @@ final class MultiLockDriver: MachineDriver {
 
     func downgrade() { withCore(\.contender)?.completeDowngrade(.failure(RequestFailure(.invalidArgument))) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition?.ahead } }
-    var hasWaited: Bool { withCore { $0.machine.queues.contains(where: \.hasWaited) } }
 
     // MARK: MachineDriver
 
@@ -143,6 +142,8 @@ final class MultiLockDriver: MachineDriver {
 }
 
 extension MultiLockMachine: ContenderMachine {
+    var hasWaited: Bool { queues.contains(where: \.hasWaited) }
+
     struct Subscriptions: SessionSubscriptions {
         var heartbeatNodes: HeartbeatNodes?
         /// The names of the znodes that the contender is waiting for; see ``MultiLockMachine/awaited``.

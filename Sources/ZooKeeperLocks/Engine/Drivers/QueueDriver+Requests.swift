@@ -12,6 +12,10 @@ extension QueueDriver {
             // delete, and so would not include our znode.
             list(path, joining: step == QueueMachine.refreshPositionStep, entry) { .listed(step: step, $0) }
         case .listAndWatch: listAndWatch(queueRequest, in: 0, entry)
+        case .createParents where withCore(\.driverState.expectedKeyPath):
+            // Another session has deleted the key's path. The next entry creates it in the same round trip.
+            entry.services.keys.table.withLock { $0.recordContention(path) }
+            entry.post(queueRequest.event(.success(.done)))
         case .createParents:
             createKeyedParent(entry) { [self] failure in
                 if let failure { return entry.post(queueRequest.event(.failure(failure))) }
@@ -52,6 +56,7 @@ extension QueueDriver {
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
             core.driverState.usedExtraSequenceNumber = false
+            core.driverState.expectedKeyPath = expectsKeyPath
             return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath)
         }
         let write = QueueWrite(

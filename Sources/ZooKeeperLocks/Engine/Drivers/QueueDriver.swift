@@ -17,6 +17,8 @@ final class QueueDriver: MachineDriver {
         var created: (name: String, node: NodePath)?
         /// Whether the transaction that created the contender's znode also used up the next sequence number.
         var usedExtraSequenceNumber = false
+        /// Whether the latest entry expected the path of its key to exist, and so did not create it.
+        var expectedKeyPath = false
     }
 
     let lockQueue: LockQueue
@@ -59,7 +61,6 @@ final class QueueDriver: MachineDriver {
     func reportMissingNode(_ node: NodePath) { post(.nodeMissing(String(node.name))) }
     func downgrade() { post(.downgrade) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition } }
-    var hasWaited: Bool { withCore { $0.machine.hasWaited } }
 
     // MARK: MachineDriver
 

@@ -1,8 +1,9 @@
+import Locking
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperTestKit
 
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct KeyedLockTests {
@@ -158,19 +159,54 @@ import ZooKeeperTestKit
         }
     }
 
-    @Test func closeSendsTheDeletionOfACollectedKeyPath() async throws {
+    @Test func closeDirectlyAfterAReleaseSendsTheDeletionOfTheKeyPath() async throws {
         let ensemble = MemoryEnsemble()
-        let client = try await ensemble.connect()
-        let orders = try client.keyedLock("/orders")
-        try await client.create(orders.path)
-        let lease = try await orders.acquire("a")
-        await lease.release()
-        // The path is collected just after the release has returned.
-        await withCheckedContinuation { idle in lease.contender.driver.whenIdle { idle.resume() } }
-        await client.close()
+        try await ensemble.with { observer in
+            let parent = try await observer.create(NodePath("/orders")).path
+            for key in 0..<200 {
+                let client = try await ensemble.connect()
+                try await client.keyedLock(parent).acquire("\(key)").release()
+                await client.close()
+                let remaining = try await observer.children(parent)
+                try #require(remaining == [])
+            }
+        }
+    }
+
+    @Test func deletionWhoseResponseIsLostIsRetried() async throws {
+        let ensemble = MemoryEnsemble()
+        let paths = [try NodePath("/empty"), try NodePath("/used")]
         try await ensemble.with { client in
-            let stat = try await client.exists(orders.path)
-            #expect(stat?.numChildren == 0)
+            // The child makes the shared transaction fail, which has the same effect as losing the request.
+            for path in paths + [try NodePath("/used/child")] { try await client.create(path, data: ParentData.empty) }
+            let session = try #require(client.keeper.currentSession)
+            let keys = session.services.keys
+            try await ensemble.dropNextReply(of: client)
+            keys.table.withLock { table in
+                for path in paths {
+                    let id = table.join(path).id
+                    table.recordPathCreated(id)
+                    _ = table.leave(id, hasWaited: false)
+                }
+            }
+            keys.cleanUp(in: session, of: client)
+        }
+        try await ensemble.with { client in
+            let remaining = try await client.children(.root)
+            #expect(remaining.contains("used") && !remaining.contains("empty"))
+        }
+    }
+
+    @Test func keyWhosePathAnotherSessionDeletedCountsAsContended() async throws {
+        try await MemoryEnsemble().with { client in
+            let orders = try client.keyedLock("/orders")
+            try await client.create(orders.path)
+            let (path, keys) = (try NodePath("/orders/a"), try #require(client.keeper.currentSession).services.keys)
+            // The session has just released the key, and still expects its path to exist.
+            keys.table.withLock { _ = $0.leave($0.join(path).id, hasWaited: false) }
+            try await orders.withLock("a") { _ in
+                #expect(keys.table.withLock(\.count) == 2, "the key should be both in use and contended")
+            }
         }
     }
 

@@ -7,14 +7,11 @@ import ZooKeeper
 /// A path is deleted in the background, shortly after its last contender's znode, so the deletion never delays a
 /// handover. If that does not happen, for example because the holder crashed, another session's sweep deletes the path.
 final class KeyPaths: Sendable {
-    /// The number of paths that a sweep reads at a time. It stops after a round that finds no abandoned path.
-    static let sweepRoundSize = 64
-
     let table = Locked(KeyTable())
     /// These make a shutdown start the next cleanup. A short-lived process would otherwise leave its paths behind.
     private let shutdownObservers = Locked<[Session.ObserverID]>([])
     /// For each keyed lock, the earliest time of its next sweep.
-    private let nextSweeps = Locked(SmallDictionary<NodePath, Uptime>())
+    let nextSweeps = Locked(SmallDictionary<NodePath, Uptime>())
     private let hasReportedMissingPermission = Locked(false)
 
     /// Records that a contender has left the queue of a key, whose path is deleted soon unless it is used again.
@@ -58,7 +55,7 @@ final class KeyPaths: Sendable {
         }
     }
 
-    private func cleanUp(in session: Session, of client: ZooKeeperClient) {
+    func cleanUp(in session: Session, of client: ZooKeeperClient) {
         let run = CleanupRun(session, client)
         // Take the observers first, because a later one belongs to paths that this cleanup may not include.
         let observers = shutdownObservers.withLock { observers in
@@ -81,13 +78,15 @@ final class KeyPaths: Sendable {
     private func delete(_ paths: [KeyTable.UnusedPath], in run: CleanupRun) {
         run.session.submit(KeyTable.deletion(of: paths), deadline: run.deadline) { [self] result in
             guard case .failure(let failure) = result else { return complete(paths, nil, in: run) }
-            switch KeyTable.retry(ofDeleting: paths, after: failure) {
-            case .separately: for path in paths { delete([path], in: run) }
-            case .afterInspection:
-                deleteIfEmpty(paths[0].path, in: run.session, deadline: run.deadline) { [self] in
-                    complete(paths, $0, isContention: $0 == .notEmpty, in: run)
+            let retry = KeyTable.retry(ofDeleting: paths, after: failure)
+            for group in retry.deletions { delete(group, in: run) }
+            for unused in retry.inspections {
+                deleteIfEmpty(unused.path, in: run.session, deadline: run.deadline) { [self] in
+                    complete([unused], $0, isContention: $0 == .notEmpty && failure.code == .badVersion, in: run)
                 }
-            case nil: complete(paths, failure.code, isContention: failure.code == .notEmpty, in: run)
+            }
+            if !retry.abandoned.isEmpty {
+                complete(retry.abandoned, failure.code, isContention: failure.code == .notEmpty, in: run)
             }
         }
     }
@@ -104,14 +103,20 @@ final class KeyPaths: Sendable {
         run.changePendingCount(by: -paths.count)
     }
 
+    /// Deletes a path if it is the empty queue of a lock. If the connection is lost, tries once more on the next one.
+    ///
     /// - Parameter completion: Receives `nil` if the path was deleted, and otherwise the reason why it was not.
-    private func deleteIfEmpty(
-        _ path: NodePath, in session: Session, deadline: ContinuousClock.Instant,
+    func deleteIfEmpty(
+        _ path: NodePath, in session: Session, deadline: ContinuousClock.Instant, isRetry: Bool = false,
         completion: @escaping @Sendable (ZooKeeperError.Code?) -> Void
     ) {
+        let finish: @Sendable (RequestResult, ZooKeeperError.Code?) -> Void = { [self] result, code in
+            guard result.failureCode == .connectionLost, !isRetry else { return completion(code) }
+            deleteIfEmpty(path, in: session, deadline: deadline, isRetry: true, completion: completion)
+        }
         session.submit(.get(path, watch: nil), deadline: deadline) { result in
-            guard let deletion = KeyTable.deletion(of: path, after: result) else { return completion(.notEmpty) }
-            session.submit(deletion, deadline: deadline) { completion($0.failureCode) }
+            guard let deletion = KeyTable.deletion(of: path, after: result) else { return finish(result, .notEmpty) }
+            session.submit(deletion, deadline: deadline) { finish($0, $0.failureCode) }
         }
     }
 
@@ -125,59 +130,6 @@ final class KeyPaths: Sendable {
             .error,
             "cannot delete the znode of an unused key, so such znodes will accumulate; grant the client the 'delete' permission on the keyed lock's path",
             metadata: ["zookeeper.lock.path": "\(path)"])
-    }
-
-    // MARK: Sweeping
-
-    /// Deletes abandoned key paths under `parent`, unless this session has done so within the last session timeout.
-    func sweepIfDue(_ parent: NodePath, in session: Session, requestTimeout: Duration) {
-        let now = Uptime.now
-        let isDue = nextSweeps.withLock { sweeps in
-            guard sweeps[parent].map({ $0 <= now }) ?? true else { return false }
-            // Forget keyed locks that are no longer used. Doing so only at these sizes keeps the average cost constant.
-            if sweeps.count.nonzeroBitCount == 1 {
-                for (path, next) in sweeps.entries where next <= now { sweeps[path] = nil }
-            }
-            sweeps[parent] = now + session.timeout
-            return true
-        }
-        guard isDue else { return }
-        table.withLock { $0.forgetContention() }
-        // A process that takes one lock and exits should sweep too. A shutdown limits how long it waits for this.
-        let (observer, _) = session.observe(delaysShutdown: true) { _ in }
-        let sweep = Sweep(parent: parent, session: session, requestTimeout: requestTimeout, observer: observer)
-        session.submit(.children(parent, watch: nil), deadline: .now + requestTimeout) { [self] result in
-            guard case .success(.children(let names, _)) = result else { return session.removeObserver(observer) }
-            // A random order keeps long-held keys from hiding the abandoned ones in every sweep.
-            runRound(of: sweep, names.shuffled()[...])
-        }
-    }
-
-    private struct Sweep: Sendable {
-        var parent: NodePath
-        var session: Session
-        var requestTimeout: Duration
-        var observer: Session.ObserverID
-    }
-
-    private func runRound(of sweep: Sweep, _ names: ArraySlice<String>) {
-        var (remaining, round) = (names, [NodePath]())
-        while round.count < Self.sweepRoundSize, let name = remaining.popFirst() {
-            guard let path = try? sweep.parent.appending(name), !table.withLock({ $0.isInUse(path) }) else { continue }
-            round.append(path)
-        }
-        guard !round.isEmpty else { return sweep.session.removeObserver(sweep.observer) }
-        let progress = Locked((pending: round.count, foundAbandonedPath: false))
-        for path in round {
-            deleteIfEmpty(path, in: sweep.session, deadline: .now + sweep.requestTimeout) { [self, remaining] failure in
-                let (pending, foundAbandonedPath) = progress.withLock { progress in
-                    progress.pending -= 1
-                    if failure == nil { progress.foundAbandonedPath = true }
-                    return progress
-                }
-                if pending == 0 { runRound(of: sweep, foundAbandonedPath ? remaining : []) }
-            }
-        }
     }
 }
 

@@ -151,17 +151,25 @@ struct KeyTable: Sendable {
         paths.count == 1 ? .delete(paths[0].path, version: 0) : .commit(paths.map { .delete($0.path, version: 0) })
     }
 
-    enum Retry {
-        /// The failure of the transaction concerns at most one path, so delete each with a request of its own.
-        case separately
-        /// The data has changed, probably because another session's holder recorded itself there.
-        case afterInspection
+    /// What to do with each path of a ``deletion(of:)`` that has failed.
+    struct Retry: Hashable, Sendable {
+        /// Groups of paths that did not cause the failure. Delete each group with one request.
+        var deletions: [[UnusedPath]] = []
+        /// Paths whose state is unknown, or whose data has changed because a holder has recorded itself there.
+        var inspections: [UnusedPath] = []
+        /// Paths that are left to another contender or to a later sweep.
+        var abandoned: [UnusedPath] = []
     }
 
-    /// Returns how to retry a ``deletion(of:)`` that has failed, or `nil` if the paths are left to a later sweep.
-    static func retry(ofDeleting paths: [UnusedPath], after failure: RequestFailure) -> Retry? {
-        guard paths.count > 1 else { return failure.code == .badVersion ? .afterInspection : nil }
-        return failure.outcomeIsUnknown ? nil : .separately
+    static func retry(ofDeleting paths: [UnusedPath], after failure: RequestFailure) -> Retry {
+        if failure.code == .connectionLost { return Retry(inspections: paths) }
+        guard let index = paths.count == 1 ? 0 : failure.failedOperation, paths.indices.contains(index) else {
+            return Retry(abandoned: paths)
+        }
+        // The earlier paths have passed the servers' checks, so keep them apart from the later ones, which may fail too.
+        var retry = Retry(deletions: [Array(paths[..<index]), Array(paths[(index + 1)...])].filter { !$0.isEmpty })
+        if failure.code == .badVersion { retry.inspections = [paths[index]] } else { retry.abandoned = [paths[index]] }
+        return retry
     }
 
     /// Returns the request that deletes an inspected path, or `nil` unless it is the empty queue of a lock.

@@ -13,6 +13,21 @@ import ZooKeeper
         return table.leave(id, hasWaited: false)
     }
 
+    @Test func failedDeletionIsRetriedWithoutThePathThatCausedIt() {
+        var table = KeyTable()
+        for key in 0..<5 { _ = use(NodePath(unchecked: "/orders/\(key)"), in: &table) }
+        let paths = table.takeCleanup().deletions
+        func retry(_ code: ZooKeeperError.Code, at index: Int?) -> KeyTable.Retry {
+            KeyTable.retry(ofDeleting: paths, after: RequestFailure(code, failedOperation: index))
+        }
+        #expect(
+            retry(.notEmpty, at: 2)
+                == .init(deletions: [Array(paths[..<2]), Array(paths[3...])], abandoned: [paths[2]]))
+        #expect(retry(.badVersion, at: 0) == .init(deletions: [Array(paths[1...])], inspections: [paths[0]]))
+        #expect(retry(.connectionLost, at: nil) == .init(inspections: paths))
+        #expect(retry(.requestTimedOut, at: nil) == .init(abandoned: paths))
+    }
+
     @Test func unusedPathsAreCollectedUpToTheLimitAndDeletedInOneTransaction() {
         var table = KeyTable()
         let paths = (0..<KeyTable.maximumUnusedPaths).map { NodePath(unchecked: "/orders/\($0)") }
