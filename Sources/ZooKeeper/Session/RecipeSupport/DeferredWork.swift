@@ -11,7 +11,9 @@ package final class DeferredWork: Sendable {
     package static let interval = Duration.milliseconds(25)
 
     private struct Item {
-        var due: Uptime
+        var intervals: UInt64
+        /// Set by the timer's next run, so that scheduling need not read the clock.
+        var due: Uptime?
         var runsOnClose: Bool
         var body: @Sendable () -> Void
     }
@@ -30,7 +32,7 @@ package final class DeferredWork: Sendable {
     package func schedule(
         afterIntervals count: UInt64 = 1, runsOnClose: Bool = false, _ body: @escaping @Sendable () -> Void
     ) -> ID {
-        let item = Item(due: .now + Self.interval * count, runsOnClose: runsOnClose, body: body)
+        let item = Item(intervals: count, runsOnClose: runsOnClose, body: body)
         let (key, needsTimer) = state.withLock { state in
             defer { state.hasTimer = true }
             return (state.items.insert(item), !state.hasTimer)
@@ -58,7 +60,8 @@ package final class DeferredWork: Sendable {
     private func runDueItems() {
         let now = Uptime.now
         let (items, needsTimer) = state.withLock { state in
-            let items = state.items.removeAll { $0.due <= now }
+            state.items.update { $0.due = $0.due ?? now + Self.interval * $0.intervals }
+            let items = state.items.removeAll { $0.due ?? now <= now }
             state.hasTimer = state.items.count > 0
             return (items, state.hasTimer)
         }

@@ -18,10 +18,12 @@ import Testing
     @Test func lateTimerRunsEveryItemWhoseTimeHasPassed() async {
         let (work, ran) = (DeferredWork(), Promise<Bool>())
         work.schedule {
-            work.schedule(afterIntervals: 3) { ran.resolve(true) }
-            // Delay the timer thread, as a throttled CPU would.
-            Latch().wait(atMost: DeferredWork.interval * 4)
-            work.schedule { ran.resolve(false) }
+            work.schedule(afterIntervals: 10) { ran.resolve(true) }
+            work.schedule {
+                // Delay the timer thread, as a throttled CPU would. The other item has then seen only two of its runs.
+                Latch().wait(atMost: DeferredWork.interval * 20)
+                work.schedule { ran.resolve(false) }
+            }
         }
         #expect(await ran.value())
     }
