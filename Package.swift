@@ -3,8 +3,8 @@ import PackageDescription
 
 /// Whether to build only the portable subset: the client, the locks and the in-memory ensemble, without the C client.
 ///
-/// Connecting to real servers requires Linux. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build this subset on Linux too, as
-/// `Tests/portable` does.
+/// That subset connects over SwiftNIO. Set `ZOOKEEPER_LOCKS_PORTABLE=1` to build it on Linux too, as `Tests/portable`
+/// does.
 #if os(Linux)
 let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
 #else
@@ -13,6 +13,13 @@ let isPortable = true
 
 /// Whether to build the slow tests with real servers. Without them, `swift test` takes about a minute.
 let includesAllTests = Context.environment["ZOOKEEPER_LOCKS_TESTS"] == "all"
+
+/// The transport traits that are enabled by default. `ZOOKEEPER_LOCKS_TRANSPORTS=all` enables both in every package of
+/// this repository, so that the tests, the soak test and the benchmarks can select one at run time.
+let defaultTransports =
+    isPortable
+    ? ["NIOTransport"]
+    : Context.environment["ZOOKEEPER_LOCKS_TRANSPORTS"] == "all" ? ["NIOTransport", "CTransport"] : []
 
 /// Returns `elements`, or an empty array in the portable build.
 func linuxOnly<Element>(_ elements: [Element]) -> [Element] { isPortable ? [] : elements }
@@ -56,6 +63,13 @@ extension Target.Dependency {
     static let subprocess = product("Subprocess", of: "swift-subprocess", with: "Tools")
     static let nioCore = product("NIOCore", of: "swift-nio", with: "Tools")
     static let nioPosix = product("NIOPosix", of: "swift-nio", with: "Tools")
+    static let nioTransport = [
+        product("NIOCore", of: "swift-nio", with: "NIOTransport"),
+        product("NIOPosix", of: "swift-nio", with: "NIOTransport"),
+        product("NIOTLS", of: "swift-nio", with: "NIOTransport"),
+        product("NIOSSL", of: "swift-nio-ssl", with: "NIOTransport"),
+        product("SwiftASN1", of: "swift-asn1", with: "NIOTransport"),
+    ]
     static let serviceLifecycle = product(
         "ServiceLifecycle", of: "swift-service-lifecycle", with: "ServiceLifecycleSupport")
     static let shutdownTrigger = product(
@@ -80,9 +94,15 @@ let package = Package(
         .trait(name: "DistributedTracingSupport", description: "Records spans for waiting for and holding a lock."),
         .trait(name: "ConfigurationSupport", description: "Reads client settings from swift-configuration."),
         .trait(name: "Tools", description: "Builds `zklock`, the real-server test kits and the examples."),
-        .default(enabledTraits: [
-            "ServiceLifecycleSupport", "MetricsSupport", "DistributedTracingSupport", "ConfigurationSupport", "Tools",
-        ]),
+        .trait(name: "NIOTransport", description: "Connects over SwiftNIO, and needs no ZooKeeper C client."),
+        .trait(name: "CTransport", description: "Keeps the C client in a Linux build that has NIOTransport."),
+        .default(
+            enabledTraits: Set(
+                [
+                    "ServiceLifecycleSupport", "MetricsSupport", "DistributedTracingSupport", "ConfigurationSupport",
+                    "Tools",
+                ]
+                    + defaultTransports)),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-log", from: "1.11.0"),
@@ -90,6 +110,11 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-metrics", from: "2.10.1"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.3.0"),
         .package(url: "https://github.com/apple/swift-configuration", from: "1.0.0", traits: []),
+        // For the NIO transport, and for the FaultKit's proxy, with which fair-queue simulates a network partition.
+        .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
+        // Reads the properties of certificates that swift-nio-ssl does not expose.
+        .package(url: "https://github.com/apple/swift-asn1", from: "1.4.0"),
         // Provides `swift package generate-documentation`. No target uses it, so dependent packages do not fetch it.
         .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.4.0"),
     ],
@@ -99,8 +124,8 @@ let package = Package(
         .target(
             name: "ZooKeeper",
             dependencies: ["Locking", .logging, .serviceLifecycle, .metrics, .configuration]
-                + linuxOnly(["CZooKeeper"]),
-            exclude: needsLinux("CTransport", "Platform/Linux"),
+                + Target.Dependency.nioTransport + linuxOnly(["CZooKeeper"]),
+            exclude: needsLinux("CTransport", "Platform/Linux", "SecurityLibraries"),
             swiftSettings: settings
         ),
         .target(
@@ -132,7 +157,10 @@ let package = Package(
         // Unit tests. Their folders mirror those of the sources, and they use only in-memory servers.
         .testTarget(
             name: "ZooKeeperTests",
-            dependencies: ["Locking", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging],
+            dependencies: [
+                "Locking", "TestSupport", "ZooKeeper", "ZooKeeperTestKit", .logging,
+                .product("NIOCore", of: "swift-nio", with: "NIOTransport"),
+            ],
             exclude: needsLinux("CTransport"),
             swiftSettings: settings),
         .testTarget(
@@ -163,8 +191,6 @@ if !isPortable {
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
         // Starts the TestKit's servers and the demo's worker processes.
         .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.0", traits: []),
-        // Used only by the FaultKit's proxy, which fair-queue also needs to simulate a network partition.
-        .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
     ]
     package.targets += [
         // The C client's declarations. Its library is loaded at run time.
@@ -172,7 +198,6 @@ if !isPortable {
         .systemLibrary(name: "CProcess"),
         // Process management for the command-line tools and for the tests' executables.
         .target(name: "ProcessControl", dependencies: ["CProcess"], swiftSettings: settings),
-        // The only target that uses NIO.
         .target(
             name: "ZooKeeperFaultKit",
             dependencies: ["Locking", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", .nioCore, .nioPosix],

@@ -4,23 +4,24 @@
 // Only the function table and its loader have nullability annotations.
 #pragma clang diagnostic ignored "-Wnullability-completeness"
 
-#if !__has_include(<zookeeper/zookeeper.h>)
-#error "The headers of ZooKeeper's C client are missing. Install them: apt install libzookeeper-mt-dev"
+#if __has_include(<zookeeper/zookeeper_version.h>)
+#include <zookeeper/zookeeper_version.h>
 #endif
+
+// Up to 3.5, the version is a set of numbers. Later it is a string.
+#if !__has_include(<zookeeper/zookeeper.h>)
+#error "The headers of ZooKeeper's C client, 3.8 or later, are missing. Install them (apt install libzookeeper-mt-dev), or enable the package trait NIOTransport, which needs no C client."
+#elif !defined(ZOO_VERSION)
+#error "The installed ZooKeeper C client is too old. Install 3.8 or later (Debian 12 and Ubuntu 24.04 have it), or enable the package trait NIOTransport, which needs no C client."
+#else
+_Static_assert(
+    __builtin_strncmp(ZOO_VERSION, "3.6.", 4) != 0,
+    "The installed ZooKeeper C client is too old. Install 3.8 or later, or enable the package trait NIOTransport, which needs no C client.");
+
+// Include this first, so that Swift attributes the system's types to one module.
+#include "support.h"
+
 #include <zookeeper/zookeeper.h>
-
-#include <dlfcn.h>
-#include <fcntl.h>
-#include <netinet/tcp.h>
-#include <semaphore.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <sys/prctl.h>
-#include <sys/timerfd.h>
-#include <unistd.h>
-
-#include "imports.h"
-#include "security.h"
 
 // The C client's symbols that this package uses. The library is not linked, so add a symbol here before using it.
 #define CZK_FUNCTIONS(X)                                                                                                   \
@@ -62,19 +63,5 @@ static inline const char *_Nullable czk_bind(void *_Nonnull library, struct czk_
     return NULL;
 }
 
-// The system headers declare these only if _GNU_SOURCE is defined.
-int dup3(int descriptor, int replaced, int flags);
-int pipe2(int descriptors[2], int flags);
-int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *due);
-
-// Wrappers for fcntl and prctl, which are variadic.
-static inline int czk_close_on_exec(int descriptor) { return fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
-
-static inline int czk_duplicate(int descriptor) { return fcntl(descriptor, F_DUPFD_CLOEXEC, 3); }
-
-static inline void czk_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
-
-// `name` must have room for 16 bytes.
-static inline void czk_thread_name(char *name) { prctl(PR_GET_NAME, name, 0, 0, 0); }
-
+#endif
 #endif

@@ -1,5 +1,7 @@
 #if THREAD_SANITIZER && canImport(Glibc)
 import Glibc
+#elseif THREAD_SANITIZER && canImport(Musl)
+import Musl
 #elseif THREAD_SANITIZER
 import Darwin
 #else

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 
@@ -42,3 +43,4 @@ extension [ACL] {
         return withExtendedLifetime(vector) { body(vector.pointer) }
     }
 }
+#endif

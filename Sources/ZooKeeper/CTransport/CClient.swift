@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
@@ -67,8 +68,10 @@ package struct CClient: @unchecked Sendable {
             ZooKeeperError(
                 .libraryMissing, operation: "connect",
                 detail: """
-                    cannot load ZooKeeper's C client. Install it: apt install libzookeeper-st2 \
-                    (or libzookeeper-mt2, which starts two threads for each session). \(reasons.joined(separator: "; "))
+                    cannot load ZooKeeper's C client, 3.8 or later. Install it: apt install libzookeeper-st2 \
+                    (or libzookeeper-mt2, which starts two threads for each session). Where that version is not \
+                    available, build with the package trait NIOTransport, which needs no C client. \
+                    \(reasons.joined(separator: "; "))
                     """))
     }
 
@@ -104,15 +107,4 @@ package struct CClient: @unchecked Sendable {
         if previousSeed != [0, 0, 0] { _ = seed48(&previousSeed) }
     }
 }
-
-extension ZooKeeperError {
-    /// Returns an error if the process cannot open the two file descriptors that every session needs.
-    ///
-    /// The resolver and the dynamic linker misreport this condition as a missing host or library.
-    static func currentDescriptorShortage() -> ZooKeeperError? {
-        var ends: [Int32] = [-1, -1]
-        guard Descriptor.makePipe(&ends, closeOnExec: true) == 0 else { return descriptorShortage(errno) }
-        for end in ends { close(end) }
-        return nil
-    }
-}
+#endif

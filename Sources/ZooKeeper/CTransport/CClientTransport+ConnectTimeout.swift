@@ -1,43 +1,7 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
-
-/// Decides when to abandon a connection attempt to an unresponsive server.
-///
-/// The C client would wait for two thirds of the session timeout. By then the session may have expired, or `connect`
-/// may have timed out. A healthy server responds within milliseconds, so one second is enough. The number of abandoned
-/// attempts is limited to half the number of addresses, but is at least one. If more servers are slow, the ensemble is
-/// busy and it is better to keep waiting.
-struct ConnectTimeoutPolicy {
-    enum Decision: Equatable {
-        /// Wait this much longer for the server.
-        case wait(Duration)
-        case abandon
-        /// Leave the decision to the C client's own timeout.
-        case deferToCClient
-    }
-
-    static let limit = Duration.seconds(1)
-
-    /// When the C client started the current connection attempt.
-    var attemptStart = Uptime.now
-    /// The number of attempts abandoned since the last successful connection.
-    private(set) var abandonedCount = 0
-
-    /// Decides whether to keep waiting for an attempt that has not connected yet.
-    ///
-    /// - Parameter addresses: The number of addresses that the C client can try.
-    mutating func evaluate(at now: Uptime, addresses: Int) -> Decision {
-        guard abandonedCount < max(1, addresses / 2) else { return .deferToCClient }
-        let elapsed = now - attemptStart
-        if elapsed < Self.limit { return .wait(Self.limit - elapsed) }
-        attemptStart = now
-        // A check this late means that the process was paused, not that the server is slow. Restart the wait.
-        if elapsed > Self.limit * 1.5 { return .wait(Self.limit) }
-        abandonedCount += 1
-        return .abandon
-    }
-}
 
 extension CClientTransport {
     /// Makes the C client try the next server if the current one has not responded in time.
@@ -56,11 +20,11 @@ extension CClientTransport {
         }
         switch handle.connectTimeoutPolicy.evaluate(at: .now, addresses: serverCount(at: handle.hosts.addresses)) {
         case .wait(let remaining): return remaining
-        case .deferToCClient: return nil
+        case .keepWaiting: return nil
         case .abandon:
             inbox.failures.expect(ETIMEDOUT)
             // The C client treats this as a lost connection.
-            shutdown(handle.socket, Int32(SHUT_RDWR))
+            SocketOptions.shutDown(handle.socket)
             return nil
         }
     }
@@ -131,3 +95,4 @@ extension CClientTransport {
         handle.connectTimeoutPolicy = policy
     }
 }
+#endif

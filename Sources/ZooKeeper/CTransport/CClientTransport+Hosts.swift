@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Locking
 
@@ -120,6 +121,10 @@ extension CClientTransport {
         }
     }
 
+    func firstBytes(from address: String, after request: [UInt8]) -> [UInt8]? {
+        ServerQuery.firstBytes(from: address, after: request)
+    }
+
     /// Drops the connection, and stays disconnected until a matching call of ``resumeConnection()``.
     func suspendConnection() {
         handle.withLock { handle in
@@ -137,3 +142,4 @@ extension CClientTransport {
         }
     }
 }
+#endif

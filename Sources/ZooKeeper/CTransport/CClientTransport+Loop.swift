@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
@@ -49,7 +50,7 @@ extension CClientTransport {
         }
         let isDone = inbox.collect {
             handleSilentDisconnect(pointer)
-            if handle.isSuspended, handle.socket >= 0 { shutdown(handle.socket, Int32(SHUT_RDWR)) }
+            if handle.isSuspended, handle.socket >= 0 { SocketOptions.shutDown(handle.socket) }
             let wasConnected = c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
             let isDone = process(pointer, readiness)
             let state = c.zoo_state(pointer)
@@ -140,14 +141,14 @@ extension CClientTransport {
                 handle.connectTimeoutPolicy.attemptStart = .now
                 // Debian's library lets child processes inherit the socket, which would keep the connection open after
                 // this process closes it.
-                Descriptor.setCloseOnExec(socket)
+                SocketOptions.setCloseOnExec(on: socket)
                 // See `Outbox`.
                 SocketOptions.setCorked(true, on: socket)
             case .alreadyRegistered:
                 if c.zoo_state(pointer) == c.ZOO_ASSOCIATING_STATE { Self.growSendBuffer(of: socket) }
             // The event loop cannot monitor this socket. Shut it down, so that the C client reconnects when the timer
             // fires.
-            case .failed: shutdown(socket, Int32(SHUT_RDWR))
+            case .failed: SocketOptions.shutDown(socket)
             }
         }
         var pause = Duration.seconds(wait.tv_sec) + .microseconds(wait.tv_usec)
@@ -168,7 +169,7 @@ extension CClientTransport {
         let isUnused = c.zoo_state(pointer) == c.ZOO_CONNECTING_STATE
         let timeout = Duration.milliseconds(Int64(c.zoo_recv_timeout(pointer)))
         inbox.content.pointee.gatewayServer = isUnused ? gateway.intercept(socket, for: self, timeout: timeout) : nil
-        if inbox.content.pointee.gatewayServer == nil { shutdown(socket, Int32(SHUT_RDWR)) }
+        if inbox.content.pointee.gatewayServer == nil { SocketOptions.shutDown(socket) }
     }
 
     /// Makes the kernel close the connection if the server's machine does not acknowledge data within 1/8 of the
@@ -214,7 +215,7 @@ extension CClientTransport {
             guard c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue else { return }
         }
         guard socket >= 0 else { return }
-        shutdown(socket, Int32(SHUT_RDWR))
+        SocketOptions.shutDown(socket)
         _ = c.zookeeper_process(pointer, c.ZOOKEEPER_READ)
     }
 
@@ -248,3 +249,4 @@ extension CClientTransport {
         SocketOptions.growSendBuffer(to: Int32(2 * WatchTable.byteBudget), on: socket)
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
@@ -69,3 +70,4 @@ extension clientid_t {
         withUnsafeMutableBytes(of: &passwd) { $0.copyBytes(from: identity.password) }
     }
 }
+#endif

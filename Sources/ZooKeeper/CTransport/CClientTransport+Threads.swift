@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
@@ -121,3 +122,4 @@ extension Inbox {
         if hasFailedBefore { usleep(UInt32(CClientTransport.reconnectDelay.milliseconds * 1000)) }
     }
 }
+#endif

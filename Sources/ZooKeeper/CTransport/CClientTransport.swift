@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Locking
 
@@ -136,3 +137,4 @@ final class CClientTransport: NetworkTransport {
             && inbox.collect { c.zoo_awexists(pointer, "/", nil, nil, Callbacks.finalResponse, nil) } == ZOK.rawValue
     }
 }
+#endif

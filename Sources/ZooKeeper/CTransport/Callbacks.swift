@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Glibc
 import Locking
@@ -184,3 +185,4 @@ extension [String] {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 import Locking
 
@@ -56,3 +57,4 @@ final class ConnectionFailures: Sendable {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Locking
 
 /// The thread that serves every session in the process. It waits until a socket or a wakeup descriptor is ready, and
@@ -116,3 +117,4 @@ final class EventLoop: Sendable {
         return state.withLock { $0.relays[source.transport] }?.processIO() ?? true
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Locking
 
 /// Buffers the C client's events until the event loop can deliver them without holding a lock.
@@ -148,3 +149,4 @@ final class Inbox: @unchecked Sendable {
         return call()
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Logging
 
 /// One parsed line of the C client's log: `2026-01-31 12:00:00,000:71(0x7f…):ZOO_WARN@check_events@2576: Socket […] …`.
@@ -42,3 +43,4 @@ struct LogLine {
 extension LogSink {
     func isEnabled(for line: String) -> Bool { LogLine.level(of: line) >= logger.logLevel }
 }
+#endif

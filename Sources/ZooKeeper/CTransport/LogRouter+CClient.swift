@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 import Locking
 import Logging
@@ -41,3 +42,4 @@ extension LogRouter {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 import Locking
 
@@ -35,3 +36,4 @@ struct RequestNumbers {
 
     static func count() -> Int32 { shared.withLock { $0.count(at: now) } }
 }
+#endif

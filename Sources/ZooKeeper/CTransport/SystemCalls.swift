@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 import Locking
 
@@ -52,3 +53,4 @@ enum SystemCalls {
             return 0
         }
 }
+#endif

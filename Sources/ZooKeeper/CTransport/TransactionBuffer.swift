@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 internal import CZooKeeper
 
 /// The memory for one transaction. The C client reads the operations from it on submission, and writes the results to
@@ -110,15 +111,10 @@ final class TransactionBuffer: @unchecked Sendable {
     /// Returns the result of the transaction. Call this after the C client has written the results of the operations.
     func result(_ status: Int32) -> Result<Reply, TransportError> {
         guard status == 0 else {
-            var error = TransportError(status: status)
             // If the server rejected the transaction, the operations before the failed one have status 0, and those
             // after it have "runtime inconsistency".
             let failed = kinds.indices.first { results[$0].err == status }
-            if !error.mayBeExecuted { error.failedOperation = failed }
-            if status == ZSESSIONEXPIRED.rawValue, let failed, case .create(_, _, let mode, _) = kinds[failed] {
-                error.mayBeLocalSession = mode.isEphemeral
-            }
-            return .failure(error)
+            return .failure(TransportError(status: status, ofOperation: failed, in: kinds))
         }
         return .success(.committed(kinds.indices.map(result(ofOperation:))))
     }
@@ -139,3 +135,4 @@ final class TransactionBuffer: @unchecked Sendable {
         results.deallocate()
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 /// The integer context that the C client passes back with each watch event.
 ///
 /// On every session event, the C client (3.8.0) collects the contexts of all watches and compares each with all those
@@ -30,3 +31,4 @@ enum WatchContext {
         }
     }
 }
+#endif

@@ -16,6 +16,7 @@ extension ZooKeeperClient.Configuration {
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
+    /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
     /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
     /// | `tls.ca` | `ZOOKEEPER_TLS_CA` | ``TLS/authorityFile`` |
@@ -55,6 +56,9 @@ extension ZooKeeperClient.Configuration {
         case (nil, nil): break
         case (.some, nil): throw Self.invalidSetting("user is set without a password: set both or neither")
         case (nil, .some): throw Self.invalidSetting("password is set without a user: set both or neither")
+        }
+        if let name = try Self.string("transport", config), !name.isEmpty {
+            transport = try .named(name, in: "transport")
         }
         tls = try Self.tlsSettings(config)
         sasl = try Self.saslSettings(config)

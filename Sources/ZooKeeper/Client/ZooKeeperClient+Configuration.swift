@@ -63,6 +63,12 @@ extension ZooKeeperClient {
         /// The settings for authenticating each connection with SASL, or `nil` to connect without SASL.
         public var sasl: SASL?
 
+        /// The transport that connects to the servers, in a build that includes both; see <doc:Platforms>.
+        ///
+        /// If `nil`, the environment variable `ZOOKEEPER_TRANSPORT` selects `c` or `nio`. If that is not set either, the
+        /// client uses the C client if it can be loaded, and otherwise SwiftNIO.
+        public var transport: TransportKind?
+
         /// The logger for messages from this library and from ZooKeeper's C client.
         public var logger = Logger(label: "ZooKeeper")
 

@@ -5,9 +5,9 @@
 /// configuration.tls = TLS(authorityFile: "/etc/shop/ca.pem")
 /// ```
 ///
-/// The client uses TLS 1.2 or later through the system's OpenSSL 3. It reads the files again for each connection, so
-/// you can replace them without a restart. Each file can have the format PEM, DER or PKCS #12. See
-/// <doc:SecureConnections>.
+/// The client uses TLS 1.2 or later through the system's OpenSSL 3, or through swift-nio-ssl with the SwiftNIO
+/// transport. It reads the files again for each connection, so you can replace them without a restart. Each file can
+/// have the format PEM, DER or PKCS #12. See <doc:SecureConnections>.
 public struct TLS: Hashable, Sendable {
     /// The file with the certificate authorities that may sign the servers' certificates, or an empty string to use the
     /// system's trust store. Every certificate in the file is trusted, even if it is not a root.

@@ -1,5 +1,7 @@
 #if canImport(Glibc)
 import Glibc
+#elseif canImport(Musl)
+import Musl
 #else
 import Darwin
 #endif
@@ -47,7 +49,7 @@ package enum DetachedThread {
         var thread = pthread_t()
         #else
         var thread: pthread_t?
-        // Darwin's default stack is only 512 KiB. Use the size that is usual on Linux.
+        // The default stack is only 512 KiB on Darwin and 128 KiB with musl. Use the size that is usual with glibc.
         pthread_attr_setstacksize(attributes, 8 << 20)
         #endif
         let status = pthread_create(

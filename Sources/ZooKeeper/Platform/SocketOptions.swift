@@ -1,5 +1,7 @@
 #if canImport(Glibc)
 import Glibc
+#elseif canImport(Musl)
+import Musl
 #else
 import Darwin
 #endif
@@ -14,6 +16,16 @@ enum SocketOptions {
         var (current, wanted, length) = (Int32(0), size, socklen_t(MemoryLayout<Int32>.size))
         guard getsockopt(socket, SOL_SOCKET, SO_SNDBUF, &current, &length) == 0, current < wanted else { return }
         setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &wanted, length)
+    }
+
+    /// Keeps child processes from inheriting the socket, which would keep its connection open.
+    static func setCloseOnExec(on socket: Int32) { _ = fcntl(socket, F_SETFD, FD_CLOEXEC) }
+
+    /// Ends the connection now, even if data is unsent or a child process still has the socket open.
+    static func shutDown(_ socket: Int32) {
+        // Swift 6.3 may attribute `SHUT_RDWR` to one of SwiftNIO's C modules. Its value is the same on every platform.
+        let bothDirections: Int32 = 2
+        shutdown(socket, bothDirections)
     }
 
     static func setTCPOption(_ option: Int32, to value: Int32, on socket: Int32) {

@@ -66,6 +66,12 @@ final class HostLookups: Sendable {
         return [lastNames.withLock { $0[address] } ?? HostResolver.split(address).host]
     }
 
+    /// Returns the servers behind a numeric address. A proxy may route each of its names to another one.
+    func routes(to address: String) -> [(route: ServerRoute, host: String)] {
+        let names = hostNames(of: address)
+        return names.map { (ServerRoute(address: HostResolver.display(address), name: names.count > 1 ? $0 : nil), $0) }
+    }
+
     /// The names whose first lookup is still in flight.
     var pendingNames: [String] {
         entries.withLock { $0.filter { $0.value.addresses.isEmpty && $0.value.failure == nil }.keys.map(\.host) }

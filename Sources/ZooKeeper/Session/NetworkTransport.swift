@@ -26,11 +26,20 @@ protocol NetworkTransport: Transport {
     /// Starts using the addresses that ``addHosts(_:)`` deferred, unless the transport is connected.
     func applyDeferredHosts()
 
+    /// Sends `request` to a numeric address outside the session, and blocks until the first bytes of the response have
+    /// arrived; see `PortProbe`.
+    func firstBytes(from address: String, after request: [UInt8]) -> [UInt8]?
+
     /// Drops the connection, and stays disconnected until a matching call of ``resumeConnection()``.
     func suspendConnection()
 
     /// Balances one call of ``suspendConnection()``.
     func resumeConnection()
+}
+
+extension Transport {
+    /// The transport if it connects to real servers, or `nil` for an in-memory one.
+    var network: (any NetworkTransport)? { self as? any NetworkTransport }
 }
 
 /// The ID and password of a session, with which a second transport can take the session over.

@@ -74,7 +74,7 @@ package final class Session: Sendable {
     }
 
     let core: Locked<Core>
-    let transport: AnyTransport
+    let transport: any Transport
     let logger: Logger
     let metrics: ClientMetrics?
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
@@ -89,7 +89,7 @@ package final class Session: Sendable {
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateConnectionEvent = Latch()
     let reference = SessionReference()
-    /// Resolved when the C handle is closed.
+    /// Resolved when the transport is closed.
     let closed = Promise<Void>()
 
     /// Creates a session and starts connecting. `observer` receives every event, including the first.
@@ -97,7 +97,7 @@ package final class Session: Sendable {
     /// - Throws: The transport's error if it cannot be opened, for example because the process cannot start another
     ///   thread.
     init(
-        over transport: AnyTransport,
+        over transport: any Transport,
         chroot: NodePath = .root,
         timeout: Duration,
         credentials: [Credential] = [],

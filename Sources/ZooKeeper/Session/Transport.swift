@@ -1,8 +1,8 @@
 /// The connection between a session and an ensemble. It sends requests and delivers responses and events.
 ///
-/// ``CClientTransport`` connects to real servers, and the test kit provides an in-memory transport. A transport reports
-/// responses, watch events and connection changes one at a time, in the order in which the ensemble sent them, by
-/// calling ``Session/complete(_:_:)``, ``Session/fired(_:_:)`` and ``Session/linkChanged(_:)``.
+/// `CClientTransport` and `NIOTransport` connect to real servers, and the test kit provides an in-memory transport. A
+/// transport reports responses, watch events and connection changes one at a time, in the order in which the ensemble
+/// sent them, by calling ``Session/complete(_:_:)``, ``Session/fired(_:_:)`` and ``Session/connectionChanged(_:)``.
 package protocol Transport: AnyObject, Sendable {
     /// Starts connecting. Events may arrive before this method returns.
     ///
@@ -58,48 +58,4 @@ package struct TransportError: Error, Hashable, Sendable {
         self.failedOperation = failedOperation
         self.detail = detail
     }
-}
-
-/// The transport of a session.
-///
-/// The C client has its own case so that requests, which are on the hot path, avoid a call through an existential.
-enum AnyTransport: Sendable {
-    case other(any Transport)
-    #if !PORTABLE
-    case cClient(CClientTransport)
-
-    /// The transport over the C client, or `nil` for any other transport.
-    var cClient: CClientTransport? { base as? CClientTransport }
-    #endif
-
-    /// The transport if it connects to real servers, or `nil` for an in-memory one.
-    var network: (any NetworkTransport)? { base as? any NetworkTransport }
-
-    private var base: any Transport {
-        switch self {
-        case .other(let transport): transport
-        #if !PORTABLE
-        case .cClient(let transport): transport
-        #endif
-        }
-    }
-
-    func submit(_ request: Request, _ id: RequestID) -> TransportError? {
-        switch self {
-        case .other(let transport): transport.submit(request, id)
-        #if !PORTABLE
-        case .cClient(let transport): transport.submit(request, id)
-        #endif
-        }
-    }
-
-    func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
-        try base.open(timeout: timeout, for: session)
-    }
-
-    func dropWatches(_ watches: [RegisteredWatch]) -> Bool { base.dropWatches(watches) }
-
-    func close() { base.close() }
-
-    var hasNoConnection: Bool { base.hasNoConnection }
 }

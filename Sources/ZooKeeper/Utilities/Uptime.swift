@@ -5,7 +5,7 @@
 /// requires about a dozen comparisons, which with `ContinuousClock.Instant` accounted for a quarter of this library's
 /// CPU time for an acquire and release.
 package struct Uptime: InstantProtocol {
-    private static let origin = ContinuousClock.now
+    private static let start = ContinuousClock.now
 
     private var elapsed: Duration
 
@@ -14,12 +14,15 @@ package struct Uptime: InstantProtocol {
     }
 
     package init(_ instant: ContinuousClock.Instant) {
-        elapsed = Self.origin.duration(to: instant)
+        elapsed = Self.start.duration(to: instant)
     }
+
+    /// The instant of this type's first use, as an initial value for types that do not read the clock.
+    static var origin: Uptime { Uptime(elapsed: .zero) }
 
     package static var now: Uptime { Uptime(.now) }
 
-    package var instant: ContinuousClock.Instant { Self.origin.advanced(by: elapsed) }
+    package var instant: ContinuousClock.Instant { Self.start.advanced(by: elapsed) }
 
     package func advanced(by duration: Duration) -> Uptime { Uptime(elapsed: elapsed + duration) }
     package func duration(to other: Uptime) -> Duration { other.elapsed - elapsed }

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 /// A server or ensemble whose lifetime is limited to a closure.
 protocol Scoped: AnyObject, Sendable {
     /// Starts every server that is not running, and returns once they are serving requests.

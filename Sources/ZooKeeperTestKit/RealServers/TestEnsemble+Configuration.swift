@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 extension TestEnsemble {
     /// The settings of a test ensemble. Every property has a default that suits most tests.
     public struct Configuration: Sendable {

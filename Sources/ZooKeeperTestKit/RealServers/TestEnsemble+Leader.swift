@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 extension TestEnsemble {
     /// Waits until exactly one member is the leader and forms a quorum with its followers, and returns that member.
     ///

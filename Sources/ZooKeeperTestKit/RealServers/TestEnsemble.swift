@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 /// An ensemble of real ZooKeeper servers for tests. Each server runs as a child process with its own directory.
 ///
 /// ```swift

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 public import ZooKeeper
 
 extension TestServer {

@@ -60,6 +60,14 @@ struct DoctorCommand: AsyncParsableCommand {
 
     private func checkLibrary(_ findings: inout Findings) {
         do throws(ZooKeeperError) {
+            guard try ZooKeeperClient.TransportKind.select(nil) == .cClient else {
+                return findings.ok("the transport in use is SwiftNIO, which needs no C client")
+            }
+        } catch {
+            return findings.failure("no transport: \(error.detail)", "unset ZOOKEEPER_TRANSPORT")
+        }
+        #if CTransport || !NIOTransport
+        do throws(ZooKeeperError) {
             let client = try CClient.opened()
             if client.isThreaded {
                 findings.warning(
@@ -71,6 +79,7 @@ struct DoctorCommand: AsyncParsableCommand {
         } catch {
             findings.failure("no C client: \(error.detail)", "apt install libzookeeper-st2")
         }
+        #endif
     }
 
     private func checkSecurity(_ configuration: ZooKeeperClient.Configuration, _ findings: inout Findings) {

@@ -1,10 +1,12 @@
+#if CTransport || !NIOTransport
 import TestSupport
 import Testing
 @testable import ZooKeeper
 import ZooKeeperTestKit
 
 /// How the C client misbehaves when it is called at the wrong moment, and how the transport guards against that.
-@Suite(.startsIdleServers) struct CClientTransportTests {
+@Suite(.startsIdleServers, .needsCClient("it tests the C client's own behaviour"))
+struct CClientTransportTests {
     private static let isThreaded = (try? CClient.opened().isThreaded) ?? true
 
     /// Regression test for a double free. When the session has expired, `zoo_amulti` in 3.8.0 frees an operation's path
@@ -135,7 +137,7 @@ import ZooKeeperTestKit
             let isConnected = Promise<Void>()
             let start = ContinuousClock.now
             let transport = try CClientTransport(CClientTransport.Endpoint(hosts: hosts(silent)), log: LogSink(logger))
-            let session = try Session(over: .cClient(transport), timeout: .seconds(30), logger: logger) { _, event in
+            let session = try Session(over: transport, timeout: .seconds(30), logger: logger) { _, event in
                 if case .connected = event { isConnected.resolve(()) }
             }
             try await change(silent, transport)
@@ -147,3 +149,4 @@ import ZooKeeperTestKit
         }
     }
 }
+#endif

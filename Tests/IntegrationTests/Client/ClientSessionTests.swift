@@ -62,7 +62,7 @@ import ZooKeeperTestKit
         var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.1:1")
         configuration.tls = TLS(authorityFile: "/nonexistent/ca.pem")
         let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
-        let isThreaded = try CClient.opened().isThreaded
+        let isThreaded = SelectedTransport.isThreaded
         #expect(error?.code == (isThreaded ? .libraryMissing : .tlsFailed))
         #expect(error?.detail.contains(isThreaded ? "apt install libzookeeper-st2" : "/nonexistent/ca.pem") == true)
         configuration.tls = TLS(authorityFile: "", certificateFile: "", keyFile: "client.key")

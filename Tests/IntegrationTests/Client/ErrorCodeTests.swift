@@ -39,7 +39,7 @@ import ZooKeeperTestKit
     @Test func lostConnectionFailsWritesAndRetriesReads() async throws {
         try await TestServer.withLongSessions { server, configuration in
             try await ZooKeeperClient.with(configuration) { client in
-                let bridge = try #require(client.keeper.currentSession?.transport.cClient)
+                let bridge = try #require(client.keeper.currentSession?.transport)
                 try server.pause()
                 async let write = error { try await client.create(NodePath("/n")) }
                 async let read = error { try await client.get(.root) }
@@ -48,8 +48,7 @@ import ZooKeeperTestKit
                     transaction.check(.root)
                     return try await client.commit(transaction)
                 }
-                while bridge.handle.withLock({ _ in bridge.inbox.content.pointee.pendingCount }) < 3, !Task.isCancelled
-                {
+                while bridge.requestsInFlight < 3, !Task.isCancelled {
                     await Task.yield()
                 }
                 try await server.kill()

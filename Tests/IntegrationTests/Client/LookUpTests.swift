@@ -71,7 +71,7 @@ import Testing
             session.submit(.authenticate(credential), deadline: .now + .seconds(60)) { _ in }
             _ = await first(of: states) { $0 == .authenticationFailed }
             let closingSession = await keeper.core.withLock(\.pendingTakeover)?.value()
-            #expect(closingSession?.transport.cClient?.endpoint.hosts == session.transport.cClient?.endpoint.hosts)
+            #expect(closingSession?.transport.network?.hosts == session.transport.network?.hosts)
         }
     }
 }

@@ -10,7 +10,7 @@ import ZooKeeperTestKit
         try await SharedServer.withRoot { configuration in
             let lines = Recorder<String>()
             try await ZooKeeperClient.with(configuration.logging(to: lines)) { client in
-                let bridge = try #require(client.keeper.currentSession?.transport.cClient)
+                let bridge = try #require(client.keeper.currentSession?.transport.network)
                 let states = client.states
                 bridge.suspendConnection()
                 _ = await first(of: states) { $0 == .suspended }

@@ -104,7 +104,7 @@ import ZooKeeperTestKit
                 let kept = try await client.existsAndWatch(path(0)).watch
                 // The client removes the oldest unused watches to make room. The multi-threaded build keeps all of
                 // them.
-                let isThreaded = try CClient.opened().isThreaded
+                let isThreaded = SelectedTransport.isThreaded
                 for number in 1..<(isThreaded ? 200 : 600) { _ = try await client.existsAndWatch(path(number)) }
                 let again = try await client.existsAndWatch(path(1)).watch
                 // The server still sends an event for this watch.

@@ -11,6 +11,10 @@ import Testing
     @Test func childProcessesInheritNoDescriptor() async {
         await #expect(processExitsWith: .success) {
             try await FakePeer.with(.handshake("accepts a session")) { peer in
+                #if NIOTransport
+                // SwiftNIO's one epoll descriptor is inheritable, but keeps no connection open.
+                if SelectedTransport.isNIO { _ = try NIOEventLoop.shared() }
+                #endif
                 let before = ProcessLimitTests.inheritable
                 let client = try await ProcessLimitTests.connectedSession(to: peer.connectString)
                 // The peer's end of the connection is in this process, too.
@@ -28,7 +32,11 @@ import Testing
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [0])
-                alone.keeper.currentSession?.transport.cClient?.addHosts(["127.0.0.2:1"])
+                alone.keeper.currentSession?.transport.network?.addHosts(["127.0.0.2:1"])
+                // SwiftNIO sets the option on its event loop.
+                while ProcessLimitTests.userTimeouts(towards: peer) == [0] {
+                    try await Task.sleep(for: .milliseconds(5))
+                }
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000, 50_000])
@@ -86,10 +94,10 @@ import Testing
             let error = await #expect(throws: ZooKeeperError.self) { try await ZooKeeperClient.connect(configuration) }
             #expect(error?.code == .tooManySessions && error?.detail.contains("ulimit -u") == true, "\(error as Any)")
             // The C client's own threads are the last ones that a session needs.
-            if try CClient.opened().isThreaded {
+            if SelectedTransport.isThreaded {
                 await expect(.tooManySessions) {
                     try Session(
-                        over: .cClient(client.keeper.makeCClientTransport(["127.0.0.1:1"])), timeout: .seconds(10),
+                        over: client.keeper.makeNetworkTransport(to: ["127.0.0.1:1"]), timeout: .seconds(10),
                         logger: configuration.logger
                     ) { _, _ in }
                 }

@@ -79,11 +79,12 @@ struct ResourceTests {
         // Check the snapshot instead of reading again, because the thread that opens a session may start after the
         // client has closed.
         var threads: [String] = []
+        let expected = [SelectedTransport.isNIO ? "zk-nio" : "zk-io", "zk-timer"]
         await until {
             threads = OwnProcess.ownThreads
-            return threads == ["zk-io", "zk-timer"]
+            return threads == expected
         }
-        #expect(threads == ["zk-io", "zk-timer"], "\(threads)")
+        #expect(threads == expected, "\(threads)")
     }
 
     private static func until(_ condition: () -> Bool) async {

@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Glibc
 import TestSupport
 import Testing
@@ -94,3 +95,4 @@ import ZooKeeperTestKit
         }
     }
 }
+#endif

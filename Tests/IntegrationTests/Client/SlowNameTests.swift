@@ -77,16 +77,22 @@ import Testing
         try await withKeeper(sessionTimeout: .seconds(30), records: ["b": [Self.working]]) { keeper, names, _ in
             try await keeper.firstConnection()
             let session = try #require(keeper.currentSession)
-            let bridge = try #require(session.transport.cClient)
+            let bridge = try #require(session.transport.network)
             names.set("a", to: ["127.0.0.2:1"])
             try await until { bridge.hosts.contains("127.0.0.2:1") }
-            #expect(bridge.handle.withLock { $0.deferredHosts } == ["127.0.0.2:1"])
+            #if CTransport || !NIOTransport
+            if let bridge = bridge.cClient { #expect(bridge.handle.withLock { $0.deferredHosts } == ["127.0.0.2:1"]) }
+            #endif
             #expect(session.epoch == 1 && session.connectionStatus == .connected)
             let states = keeper.broadcast.states()
             bridge.suspendConnection()
             _ = await first(of: states) { $0 == .suspended }
             bridge.resumeConnection()
-            #expect(bridge.handle.withLock { $0.hosts.addresses }.contains("127.0.0.2:1"))
+            #if CTransport || !NIOTransport
+            if let bridge = bridge.cClient {
+                #expect(bridge.handle.withLock { $0.hosts.addresses }.contains("127.0.0.2:1"))
+            }
+            #endif
         }
     }
 
@@ -124,7 +130,7 @@ import Testing
             keeper, names, _ in
             try await keeper.firstConnection()
             names.set("c", to: ["127.0.0.2:1"])
-            try await until { keeper.currentSession?.transport.cClient?.hosts.contains("127.0.0.2:1") == true }
+            try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.2:1") == true }
         }
     }
 
@@ -140,7 +146,7 @@ import Testing
     @Test func probeSessionConnectsWhileOtherNamesArePending() async throws {
         try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working]]) { keeper, _, _ in
             try await keeper.firstConnection()
-            let bridge = try #require(keeper.currentSession?.transport.cClient)
+            let bridge = try #require(keeper.currentSession?.transport.network)
             let states = keeper.broadcast.states()
             // A session that cannot reach any server is ended only after a probe session has connected.
             bridge.suspendConnection()
@@ -155,13 +161,13 @@ import Testing
             names.set("a", to: nil)
             names.set("d", to: ["127.0.0.2:1"])
             try await keeper.update(ConnectString("a:1,d:1,e:1"))
-            let bridge = try #require(keeper.currentSession?.transport.cClient)
+            let bridge = try #require(keeper.currentSession?.transport.network)
             #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
             // The client no longer uses `b`.
             names.set("b", to: ["127.0.0.4:1"])
             try await until { keeper.lookups.lastAddresses(of: [.init(host: "b", port: 1)]) == ["127.0.0.4:1"] }
             names.set("e", to: ["127.0.0.3:1"])
-            try await until { keeper.currentSession?.transport.cClient?.hosts.contains("127.0.0.3:1") == true }
+            try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.3:1") == true }
             #expect(!bridge.hosts.contains("127.0.0.4:1"))
         }
     }

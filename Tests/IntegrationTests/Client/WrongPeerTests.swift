@@ -14,7 +14,8 @@ import ZooKeeper
     /// The C client mistakes the first bytes from these peers for a successful handshake.
     @Test func otherProtocolFailsWithNotZooKeeper() async {
         await #expect(processExitsWith: .success) {
-            let errors = try await WrongPeer.errors(from: [.http, .ones, .random(seed: 1), .random(seed: 2)])
+            let errors = try await WrongPeer.errors(
+                from: [.http, .ones, .random(seed: 1), .random(seed: 2)] + (SelectedTransport.isNIO ? [.redis] : []))
             for (peer, error) in errors {
                 #expect(error?.code == .notZooKeeper, "\(peer): \(String(describing: error))")
                 let text = error?.description ?? ""
@@ -25,10 +26,12 @@ import ZooKeeper
 
     @Test func unresponsivePeerFailsWithConnectTimeout() async {
         await #expect(processExitsWith: .success) {
-            let errors = try await WrongPeer.errors(from: [
-                .silent, .closesImmediately, .redis, .handshake("handshake, then silence"),
+            let peers: [FakePeer.Behaviour] = [
+                .silent, .closesImmediately, .handshake("handshake, then silence"),
                 .handshake("handshake, then close", closes: true),
-            ])
+            ]
+            // The C client waits for more than the short response of Redis.
+            let errors = try await WrongPeer.errors(from: peers + (SelectedTransport.isNIO ? [] : [.redis]))
             for (peer, error) in errors {
                 #expect(error?.code == .connectTimedOut, "\(peer): \(String(describing: error))")
                 let text = error?.description ?? ""

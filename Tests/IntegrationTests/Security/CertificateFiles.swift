@@ -64,15 +64,26 @@ struct CertificateFiles {
     private static func connect(to port: UInt16, _ tls: TLS) async -> String? {
         await withCheckedContinuation { continuation in
             DetachedThread.start("test") {
-                do throws(ZooKeeperError) {
-                    let response = try ServerQuery.send(
-                        Array("GET / HTTP/1.0\r\n\r\n".utf8), toHost: "127.0.0.1", port: port, tls: tls, limit: 4,
-                        timeout: .seconds(60))
-                    continuation.resume(returning: response.text == "HTTP" ? nil : "no response")
+                do {
+                    continuation.resume(returning: try query(port, tls) == Array("HTTP".utf8) ? nil : "no response")
                 } catch {
-                    continuation.resume(returning: error.detail)
+                    continuation.resume(returning: "\(error)")
                 }
             }
         }
+    }
+
+    /// Uses the TLS library of the selected transport.
+    private static func query(_ port: UInt16, _ tls: TLS) throws -> [UInt8] {
+        let request = Array("GET / HTTP/1.0\r\n\r\n".utf8)
+        #if NIOTransport
+        if SelectedTransport.isNIO {
+            return try NIOQuery.send(
+                request, to: "127.0.0.1:\(port)", tls: NIOTLSConnector(tls).makeClient(host: "127.0.0.1"), limit: 4,
+                timeout: .seconds(60), on: NIOEventLoop.shared())
+        }
+        #endif
+        return try ServerQuery.send(request, toHost: "127.0.0.1", port: port, tls: tls, limit: 4, timeout: .seconds(60))
+            .bytes
     }
 }

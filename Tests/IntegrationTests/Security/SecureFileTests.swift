@@ -27,7 +27,7 @@ import Testing
         let authorities = [
             "root.pem", "root.der", "root.p12", "legacy.p12", "keytool.p12", "issuer-a.pem", "twins.pem",
             "reversed.pem",
-        ]
+        ].filter { !SelectedTransport.isNIO || $0 != "twins.pem" }  // BoringSSL needs key identifiers to pick a twin.
         let servers: [(name: String, issuer: String, cause: String?)] = [
             ("good", "a", nil), ("misnamed", "a", "not valid for the host name"), ("expired", "a", "has expired"),
             ("forged", "forged", "unknown authority"),
@@ -39,7 +39,9 @@ import Testing
                         var tls = TLS(authorityFile: files[name])
                         if name.hasSuffix(".p12") { tls.authorityPassword = "secret" }
                         let failure = await connect(tls)
-                        if let cause {
+                        if SelectedTransport.isNIO, name.hasSuffix(".p12") {
+                            expect(failure, mentions: "convert this one to PEM", name)
+                        } else if let cause {
                             expect(failure, mentions: cause, name)
                         } else {
                             #expect(failure == nil, "\(name)")
@@ -55,6 +57,52 @@ import Testing
             try await files.serving("good") { connect in
                 let failure = await connect(TLS(authorityFile: files["root.pem"]))
                 expect(failure, mentions: "'CN=issuer' is neither sent by the server nor in", "no intermediate")
+            }
+        }
+    }
+
+    @Test func serverCertificateInTheAuthorityFileIsTrustedOnlyForItself() async throws {
+        let script = """
+            issue root - 9 $authority; issue pinned root 9 $local basicConstraints=CA:FALSE; issue sibling root 9 $local
+            issue child pinned 9 $local
+            """
+        try await CertificateFiles.with(script) { files in
+            let tls = TLS(authorityFile: files["pinned.pem"])
+            for options in [[], ["-cert_chain", files["root.pem"]]] {
+                try await files.serving("pinned", options) { connect in #expect(await connect(tls) == nil) }
+            }
+            for name in ["sibling", "child"] {
+                try await files.serving(name, ["-cert_chain", files["pinned.pem"]]) { connect in
+                    expect(await connect(tls), mentions: "the server's certificate", name)
+                }
+            }
+        }
+    }
+
+    @Test func expiredOrWeakIntermediateInTheAuthorityFileIsRejected() async throws {
+        let script = """
+            issue root - 9 $authority; openssl genrsa -out weak.key 1024; issue weak root 9 $authority
+            issue expired root -1 $authority; issue of-weak weak 9 $local; issue of-expired expired 9 $local
+            """
+        try await CertificateFiles.with(script) { files in
+            for (name, cause) in [("weak", "too weak"), ("expired", "has expired")] {
+                try await files.serving("of-\(name)") { connect in
+                    expect(await connect(TLS(authorityFile: files["\(name).pem"])), mentions: cause, name)
+                }
+            }
+        }
+    }
+
+    @Test func serverWithAWeakKeyOrHashIsRejected() async throws {
+        let script = """
+            issue root - 9 $authority; openssl genrsa -out weak.key 1024; issue weak root 9 $local
+            hash=-sha1; issue sha1 root 9 $local
+            """
+        try await CertificateFiles.with(script) { files in
+            for (name, cause) in [("weak", "too weak"), ("sha1", "SHA-1")] {
+                try await files.serving(name, ["-cipher", "DEFAULT@SECLEVEL=0"]) { connect in
+                    expect(await connect(TLS(authorityFile: files["root.pem"])), mentions: cause, name)
+                }
             }
         }
     }
@@ -89,6 +137,8 @@ import Testing
             store="openssl pkcs12 -export -in chained.pem -inkey chained.key -certfile issuer.pem -passout pass:secret"
             $store -out client.p12; $store -legacy -out legacy.p12
             openssl pkcs12 -export -in client.pem -inkey client.key -passout pass: -out open.p12
+            openssl pkcs12 -export -nokeys -in client.pem -passout pass: -out keyless.p12; : >empty
+            openssl pkcs12 -export -nocerts -inkey client.key -certfile root.pem -passout pass: -out mismatched.p12
             printf '\\376\\355\\376\\355' >'my store.jks'; head -c 300 client.pem >cut.pem; echo text >text
             """
         let cases: [(certificate: String, key: String, password: String, cause: String?)] = [
@@ -100,6 +150,9 @@ import Testing
             ("sha1.pem", "sha1.key", "", "SHA-1"), ("usage.pem", "usage.key", "", "lacks clientAuth"),
             ("client.pem", "server.key", "", "does not match"), ("cut.pem", "client.key", "", "damaged or incomplete"),
             ("text", "", "", "no certificate"), ("missing", "", "", "No such file"),
+            ("mismatched.p12", "", "", "mismatched.p12"), ("client.pem", "encrypted.der", "pässword", "password"),
+            ("client.pem", "encrypted.der", String(repeating: "x", count: 5000), "password"),
+            ("keyless.p12", "", "", "keyless.p12"), ("client.pem", "empty", "", "key file"),
             ("my store.jks", "", "", "my store.p12' -deststoretype PKCS12"),
         ]
         try await CertificateFiles.with(script) { files in

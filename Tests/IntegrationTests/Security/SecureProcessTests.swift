@@ -22,6 +22,7 @@ import ZooKeeperTestKit
                 await Secure.expectFailure(alice, .libraryMissing, mentioning: "apt install libsasl2-modules")
             }
             await #expect(processExitsWith: .success) { [servers = servers as String, file = file as String] in
+                setenv("ZOOKEEPER_TRANSPORT", "c", 1)
                 setenv("ZOOKEEPER_C_CLIENT", "libzookeeper_mt.so.2", 1)
                 let alice = SecureProcessTests.alice(servers, file)
                 for configuration in [alice.with(sasl: nil), alice.with(tls: nil)] {

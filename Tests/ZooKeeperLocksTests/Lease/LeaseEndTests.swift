@@ -6,6 +6,8 @@ import ZooKeeperTestKit
 
 #if canImport(Glibc)
 import Glibc
+#elseif canImport(Musl)
+import Musl
 #else
 import Darwin
 #endif

@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Logging
 import Testing
 
@@ -29,3 +30,4 @@ import Testing
         #expect(LogLine.level(of: "ZOO_ERROR@resolve_hosts@811: out of memory") == .warning)
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Logging
 import TestSupport
 import Testing
@@ -54,8 +55,9 @@ import Testing
     }
 
     @Test func onlyValidHostNamesAreSentAsServerNames() {
-        #expect(["zk1", "zk-1.Example.com", "1a"].allSatisfy(TLSEngine.isServerName))
-        #expect(!["shop_zk_1", "10.0.0.1", "::1", "a..b", "-a", "a-.b", "é"].contains(where: TLSEngine.isServerName))
+        func isServerName(_ host: String) -> Bool { (try? TLSHostName(host).isServerName) == true }
+        #expect(["zk1", "zk-1.Example.com", "1a"].allSatisfy(isServerName))
+        #expect(!["shop_zk_1", "10.0.0.1", "::1", "a..b", "-a", "a-.b", "é"].contains(where: isServerName))
     }
 
     @Test func addressKeepsItsHostNameAfterNameHasMoved() async {
@@ -112,3 +114,4 @@ import Testing
         #expect(try await onThread(with: server) { $0.channel.socket.waitUntilClosedByPeer(atMost: .seconds(60)) })
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Glibc
 import TestSupport
 import Testing
@@ -49,3 +50,4 @@ import Testing
         return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
     }
 }
+#endif

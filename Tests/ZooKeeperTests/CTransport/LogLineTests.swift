@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Logging
 import Testing
 
@@ -20,3 +21,4 @@ import Testing
         #expect(line.metadata["zookeeper.suppressed"] == "3")
     }
 }
+#endif

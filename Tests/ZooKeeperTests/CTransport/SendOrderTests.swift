@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Testing
 
 @testable import ZooKeeper
@@ -121,3 +122,4 @@ import Testing
         #expect(counted == [0, 0, 0])
     }
 }
+#endif

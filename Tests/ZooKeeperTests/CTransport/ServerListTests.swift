@@ -1,3 +1,4 @@
+#if CTransport || !NIOTransport
 import Testing
 
 @testable import ZooKeeper
@@ -55,3 +56,4 @@ import Testing
         #expect(CClientTransport.serverList([], after: ([], 0)).isEmpty)
     }
 }
+#endif

@@ -10,7 +10,7 @@ import Testing
     @Test func credentialsDoNotTimeOutBeforeFirstConnection() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.milliseconds(50))
         let session = try Session(
-            over: .other(transport), timeout: timeout, credentials: [.digest(user: "shop", password: "secret")],
+            over: transport, timeout: timeout, credentials: [.digest(user: "shop", password: "secret")],
             logger: Logger(label: "test")
         ) { _, _ in }
         let isOverdue = Promise<Void>()
@@ -28,7 +28,7 @@ import Testing
     @Test func credentialsAreSentFirstIfFirstConnectionDropsImmediately() throws {
         let transport = RecordingTransport()
         let session = try Session(
-            over: .other(transport), timeout: Session.testTimeout,
+            over: transport, timeout: Session.testTimeout,
             credentials: ["shop", "bank"].map { .digest(user: $0, password: "secret") }, logger: Logger(label: "test")
         ) { _, _ in }
         let deadline = ContinuousClock.now + Session.testTimeout

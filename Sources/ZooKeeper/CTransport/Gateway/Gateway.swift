@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 import Locking
 
@@ -31,10 +32,6 @@ final class Gateway: Sendable {
         var rejection: ZooKeeperError?
     }
 
-    /// How long to delay the next attempt after a server has twice failed a handshake. The C client would otherwise
-    /// start 25 handshakes a second.
-    private static let retryDelay = Duration.milliseconds(500)
-
     private let security: Security
     private let workers = HandshakeWorkers()
     private let state = Locked(State())
@@ -54,20 +51,13 @@ final class Gateway: Sendable {
         state.withLock { state in
             var failures = state.policy.failures
             if state.attempt.stage == .waitingForKDC, .now - state.attempt.lastProgress > .milliseconds(500) {
-                failures[state.attempt.route] = ConnectionFailure(
-                    number: ETIMEDOUT,
-                    explanation: "the Kerberos KDC has not responded: check that the KDC in krb5.conf is reachable"
-                ).on(state.attempt.route)
+                failures[state.attempt.route] = ConnectionFailure.silentKDC.on(state.attempt.route)
             }
             return failures
         }
     }
 
-    /// Returns the servers behind a numeric address. A proxy may route each of its names to another one.
-    func routes(to address: String) -> [(route: ServerRoute, host: String)] {
-        let names = security.lookups.hostNames(of: address)
-        return names.map { (ServerRoute(address: HostResolver.display(address), name: names.count > 1 ? $0 : nil), $0) }
-    }
+    func routes(to address: String) -> [(route: ServerRoute, host: String)] { security.lookups.routes(to: address) }
 
     /// Takes over a socket that the C client has started to connect, before it has sent anything.
     ///
@@ -93,7 +83,7 @@ final class Gateway: Sendable {
                 let failure = cause.on(route)
                 outer.shutDown()
                 if let transport, record(failure, in: stage, after: connectionCount, transport) {
-                    inner.waitUntilClosedByPeer(atMost: Self.retryDelay)
+                    inner.waitUntilClosedByPeer(atMost: HandshakePolicy.retryDelay)
                 }
                 inner.shutDown()
             }
@@ -192,3 +182,4 @@ extension Gateway.Security {
         self.init(tls: try tls.map(TLSConnector.init), sasl: try sasl.map(SASLAuthenticator.init), lookups: lookups)
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 import Locking
 
@@ -87,3 +88,4 @@ final class Relay: Sendable {
         client.shutDown()
     }
 }
+#endif

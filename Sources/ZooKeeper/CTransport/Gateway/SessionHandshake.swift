@@ -1,3 +1,4 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
 import Glibc
 
 /// Opens one connection on behalf of the C client: TLS, then ZooKeeper's session handshake, then SASL.
@@ -85,3 +86,4 @@ extension [UInt8] {
 
     fileprivate func integer(at offset: Int) -> Int32 { dropFirst(offset).prefix(4).reduce(0) { $0 << 8 | Int32($1) } }
 }
+#endif

@@ -48,33 +48,16 @@ extension SessionKeeper {
     ///
     /// Addresses from earlier lookups are not reused, because they may now belong to another ensemble, which would
     /// accept a new session.
-    func makeSessionTransport(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError) -> AnyTransport
+    func makeSessionTransport(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError)
+        -> any Transport
     {
-        if let makeTransport { return .other(makeTransport()) }
-        #if PORTABLE
+        if let makeTransport { return makeTransport() }
         // Fail before resolving any names, so that a DNS error cannot hide the real cause.
-        throw .noCClient
-        #else
+        _ = try ZooKeeperClient.TransportKind.select(configuration.transport)
         resolution.run { broadcast.state != .closed && self.servers == servers }
         let addresses = updates.withLock { self.servers == servers ? resolution.addresses : $0.applied.addresses }
         guard !addresses.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
         return try makeNetworkTransport(to: addresses)
-        #endif
-    }
-
-    /// Creates a transport to real servers.
-    ///
-    /// - Parameters:
-    ///   - hosts: The numeric addresses of the servers.
-    ///   - identity: An existing session to take over, or `nil` to start a new one.
-    func makeNetworkTransport(to hosts: [String], identity: SessionIdentity? = nil) throws(ZooKeeperError)
-        -> AnyTransport
-    {
-        #if PORTABLE
-        throw .noCClient
-        #else
-        .cClient(try makeCClientTransport(hosts, identity: identity))
-        #endif
     }
 
     /// Reports why a session could not be opened, and retries after `pause`.

@@ -75,22 +75,21 @@ extension SessionKeeper {
     ///
     /// Such a server closes the connection just like one that is starting or overloaded, which is worth waiting for.
     private func checkWhetherServersUseTLS(_ failures: [ConnectionFailure]) {
-        #if !PORTABLE
-        guard let session = currentSession, session.epoch == 0,
+        guard let session = currentSession, session.epoch == 0, let transport = session.transport.network,
             !core.withLock(\.hasFoundChroot)
         else { return }
         let probed = core.withLock { $0.outage?.probedServers ?? [] }
         let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
         DetachedThread.start("zk-probe") { [self] in
-            guard Set(failures.map(\.server)).count >= session.transport.network?.hosts.count ?? 0 else { return }
+            guard Set(failures.map(\.server)).count >= transport.hosts.count else { return }
             let unprobed = core.withLock { core in
                 closed.filter { core.outage?.probedServers.insert($0).inserted == true }
             }
-            let usesTLS = configuration.tls != nil
+            let (usesTLS, probe) = (configuration.tls != nil, PortProbe(firstBytes: transport.firstBytes))
             let mismatch = unprobed.first { server in
                 let address = HostResolver.address(of: server)
-                return usesTLS ? ServerQuery.lacksTLS(address) : ServerQuery.requiresTLS(address)
+                return usesTLS ? probe.lacksTLS(address) : probe.requiresTLS(address)
             }
             guard let server = mismatch, session.epoch == 0 else { return }
             let problem =
@@ -103,7 +102,6 @@ extension SessionKeeper {
             core.withLock { $0.outage?.tlsError = error }
             failFirstConnection(error)
         }
-        #endif
     }
 
     private var connectionFailures: [ConnectionFailure] {

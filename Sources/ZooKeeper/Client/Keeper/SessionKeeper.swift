@@ -59,7 +59,7 @@ final class SessionKeeper: Sendable {
     }
 
     let configuration: ZooKeeperClient.Configuration
-    /// Creates the transport for each session. If `nil`, sessions use the C client.
+    /// Creates the transport for each session. If `nil`, sessions connect to real servers.
     let makeTransport: (@Sendable () -> any Transport)?
     let lookups: HostLookups
     let core: Locked<Core>

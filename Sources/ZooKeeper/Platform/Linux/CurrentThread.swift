@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 
 /// Operations on the calling thread.
 enum CurrentThread {
@@ -24,3 +25,4 @@ enum CurrentThread {
         return name
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc)
 import Glibc
 
 /// Blocks one thread until a deadline, which any thread can change during the wait.
@@ -19,3 +20,4 @@ struct DeadlineTimer: Sendable {
         _ = read(descriptor.rawValue, &expirations, MemoryLayout<UInt64>.size)
     }
 }
+#endif

@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// System calls that control whether child processes inherit a file descriptor.
@@ -13,8 +14,7 @@ enum Descriptor {
         pipe2(ends, closeOnExec ? O_CLOEXEC : 0)
     }
 
-    static func setCloseOnExec(_ descriptor: Int32) { _ = czk_close_on_exec(descriptor) }
-
     /// Calls `close`, for code in which another declaration shadows that function.
     static func close(_ descriptor: Int32) -> Int32 { Glibc.close(descriptor) }
 }
+#endif

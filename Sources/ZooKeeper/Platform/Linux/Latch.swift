@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// A counting semaphore that lets one thread wait for another. Each call of ``open()`` ends one wait.
@@ -36,3 +37,4 @@ final class Latch: @unchecked Sendable {
         while sem_clockwait(semaphore, CLOCK_MONOTONIC, &due) != 0 && errno == EINTR {}
     }
 }
+#endif

@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// Waits for many file descriptors to become ready, using edge-triggered `epoll`.
@@ -60,3 +61,4 @@ struct Poller: Sendable {
         Int(max(0, epoll_wait(descriptor, &buffer.storage, Int32(buffer.storage.count), blocking ? -1 : 0)))
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if canImport(Glibc)
 import Glibc
 
 /// A joinable thread that is started before the multi-threaded C client needs it, and then waits for work.
@@ -49,3 +50,4 @@ struct ReservedThread: Sendable {
         pthread_join(id, nil)
     }
 }
+#endif

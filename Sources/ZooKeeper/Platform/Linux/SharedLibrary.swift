@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// A shared library that is loaded at run time and never unloaded.
@@ -45,3 +46,4 @@ struct SharedLibrary {
         return dlsym(library, "malloc") == dlsym(nil, "malloc")
     }
 }
+#endif

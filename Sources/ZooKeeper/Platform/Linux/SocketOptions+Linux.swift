@@ -1,3 +1,4 @@
+#if canImport(Glibc)
 import Glibc
 
 extension SocketOptions {
@@ -5,11 +6,5 @@ extension SocketOptions {
     static func setCorked(_ isCorked: Bool, on socket: Int32) {
         setTCPOption(TCP_CORK, to: isCorked ? 1 : 0, on: socket)
     }
-
-    /// Sets `TCP_USER_TIMEOUT`, after which the kernel closes a connection that has unacknowledged data.
-    ///
-    /// - Parameter milliseconds: The timeout, or zero for the system's default.
-    static func setUserTimeout(milliseconds: Int32, on socket: Int32) {
-        setTCPOption(TCP_USER_TIMEOUT, to: milliseconds, on: socket)
-    }
 }
+#endif

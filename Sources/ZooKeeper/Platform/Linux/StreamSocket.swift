@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// A non-blocking stream socket, which is closed when the last reference to it is released.
@@ -114,7 +115,7 @@ final class StreamSocket: Sendable {
     }
 
     /// Ends the connection, even if a child process or another thread still has the socket open.
-    func shutDown() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+    func shutDown() { SocketOptions.shutDown(descriptor) }
 
     /// `POLLRDHUP`, which has the same value as its `epoll` counterpart but is not imported.
     private static let hangUp = Int16(EPOLLRDHUP.rawValue)
@@ -129,3 +130,4 @@ final class StreamSocket: Sendable {
         return result
     }
 }
+#endif

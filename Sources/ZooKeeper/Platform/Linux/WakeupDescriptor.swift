@@ -1,4 +1,5 @@
-internal import CZooKeeper
+#if canImport(Glibc)
+internal import CZooKeeperSupport
 import Glibc
 
 /// A file descriptor that becomes readable after a delay (`timerfd`) or on request (`eventfd`).
@@ -36,3 +37,4 @@ struct WakeupDescriptor: Sendable {
 
     func close() { Glibc.close(rawValue) }
 }
+#endif

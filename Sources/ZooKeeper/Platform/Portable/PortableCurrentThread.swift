@@ -1,4 +1,4 @@
-#if PORTABLE
+#if PORTABLE || !canImport(Glibc)
 import Foundation
 
 /// Operations on the calling thread.

@@ -1,4 +1,4 @@
-#if PORTABLE
+#if PORTABLE || !canImport(Glibc)
 import Locking
 
 /// Blocks one thread until a deadline, which any thread can change during the wait.

@@ -1,4 +1,4 @@
-#if PORTABLE
+#if PORTABLE || !canImport(Glibc)
 import Dispatch
 
 /// A counting semaphore that lets one thread wait for another. Each call of ``open()`` ends one wait.

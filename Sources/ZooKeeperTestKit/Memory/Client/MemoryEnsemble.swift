@@ -2,6 +2,8 @@ public import ZooKeeper
 
 #if canImport(Glibc)
 import Glibc
+#elseif canImport(Musl)
+import Musl
 #else
 import Darwin
 #endif

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Subprocess
 
 /// A watchdog shell process that briefly outlives this process in order to clean up after it.

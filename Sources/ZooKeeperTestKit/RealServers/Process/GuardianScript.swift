@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 /// The scripts that a ``Guardian`` runs. `$1` is the directory that it guards.
 enum GuardianScript {
     /// Creates the directory, prints `ready`, waits for end-of-file on standard input, and then cleans up.

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import ZooKeeper
 
 /// The TLS and SASL settings of one server, and the configuration that the server and its clients need for them.

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 extension TestServer {
     /// The certificates that a TLS server uses and requires.
     public struct TLSMode: Hashable, Sendable {

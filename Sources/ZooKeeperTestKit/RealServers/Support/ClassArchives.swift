@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Glibc
 
 /// JVM class data sharing archives, for processes that start many servers. An archive reduces the CPU time of a server

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Glibc
 
 /// The file system operations used to locate an installation. They are closures so that tests can stub them.

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Dispatch
 import Glibc
 

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Glibc
 
 /// The address 127.0.0.1 with a port, in the form that socket functions take.

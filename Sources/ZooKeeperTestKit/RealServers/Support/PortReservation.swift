@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Glibc
 
 /// Reserves a TCP port on 127.0.0.1 for one server. The reservation lasts as long as this object, even while the server

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 /// The address at which the other members of an ensemble reach one member.
 package struct QuorumAddress: Sendable, Equatable, CustomStringConvertible {
     /// The port that followers use to connect to the leader.

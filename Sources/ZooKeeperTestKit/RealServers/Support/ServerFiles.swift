@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import Glibc
 
 /// The files of one server, all stored in a dedicated directory.

@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 /// The locations of Java and ZooKeeper's jars on this machine.
 struct ServerInstallation: Sendable, Hashable {
     /// The `java` executable.

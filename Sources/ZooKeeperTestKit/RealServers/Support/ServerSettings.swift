@@ -1,4 +1,4 @@
-#if Tools
+#if Tools && canImport(Glibc)
 import ZooKeeper
 
 /// The text of a server's `zoo.cfg`, a Java properties file.

@@ -46,7 +46,7 @@ import Testing
     /// wait even though the lock is free.
     @Test func timeBeforeFirstConnectionDoesNotShortenLease() async throws {
         let (transport, timeout) = (DisconnectedTransport(), Duration.seconds(1))
-        let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
+        let session = try Session(over: transport, timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         let began = Uptime.now
         await transport.wasCheckedThreeTimes.value()
         session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
@@ -59,7 +59,7 @@ import Testing
     /// cannot read.
     @Test func heartbeatThatRacesWithReleaseIsRetried() async throws {
         let (transport, timeout) = (RecordingTransport(), Duration.seconds(4))
-        let session = try Session(over: .other(transport), timeout: timeout, logger: Logger(label: "test")) { _, _ in }
+        let session = try Session(over: transport, timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         func heartbeats(of path: String) -> [RequestID] {
             transport.requests.withLock { requests in

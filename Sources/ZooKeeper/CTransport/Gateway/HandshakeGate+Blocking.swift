@@ -1,0 +1,27 @@
+#if canImport(Glibc) && (CTransport || !NIOTransport)
+extension HandshakeGate {
+    /// Blocks until it is the caller's turn, and then runs `handshake`.
+    ///
+    /// - Parameters:
+    ///   - client: A socket whose peer abandons the wait by closing it.
+    ///   - onProgress: Called when another handshake with the server has succeeded during the wait.
+    func pass<Result>(
+        to server: ServerRoute, whileOpen client: StreamSocket, onProgress: () -> Void,
+        _ handshake: () throws(ConnectionFailure) -> Result
+    ) throws(ConnectionFailure) -> Result {
+        let ticket = takeTicket(for: server)
+        var hasSucceeded = false
+        defer { leave(ticket, server, hasSucceeded: hasSucceeded) }
+        var known: Int?
+        while let (ahead, successes) = waitingPosition(of: ticket, server) {
+            if successes != known ?? successes { onProgress() }
+            known = successes
+            // Poll, because the thread must also notice that its socket is closed.
+            if client.waitUntilClosedByPeer(atMost: Self.pollingInterval(ahead: ahead)) { throw .timedOut }
+        }
+        let result = try handshake()
+        hasSucceeded = true
+        return result
+    }
+}
+#endif

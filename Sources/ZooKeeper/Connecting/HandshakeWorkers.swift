@@ -1,0 +1,42 @@
+import Locking
+
+/// Runs the handshakes of one session on at most two threads.
+///
+/// A transport makes one attempt at a time, but a handshake that it has abandoned may still be waiting for a file or
+/// the KDC. If both threads are blocked like that, only the latest attempt is kept until one of them is free.
+final class HandshakeWorkers: Sendable {
+    typealias Handshake = @Sendable () -> Void
+
+    private struct State {
+        var threadCount = 0
+        var waiting: Handshake?
+    }
+
+    static let maximumThreads = 2
+
+    private let state = Locked(State())
+
+    /// Starts `handshake` now or when a thread is free, and returns `false` if the process cannot start a thread.
+    func submit(_ handshake: @escaping Handshake) -> Bool {
+        state.withLock { state in
+            if state.threadCount < Self.maximumThreads, DetachedThread.startNow("zk-handshake", { self.run(handshake) })
+            {
+                (state.threadCount, state.waiting) = (state.threadCount + 1, nil)
+            } else if state.threadCount > 0 {
+                state.waiting = handshake
+            }
+            return state.threadCount > 0
+        }
+    }
+
+    private func run(_ first: @escaping Handshake) {
+        var next: Handshake? = first
+        while let handshake = next {
+            handshake()
+            next = state.withLock { state in
+                if state.waiting == nil { state.threadCount -= 1 }
+                return state.waiting.take()
+            }
+        }
+    }
+}

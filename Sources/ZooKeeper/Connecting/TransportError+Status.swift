@@ -1,0 +1,89 @@
+/// The error codes of ZooKeeper's protocol, which the C client also uses for its own failures.
+enum ProtocolStatus {
+    static var systemError: Int32 { -1 }
+    static var runtimeInconsistency: Int32 { -2 }
+    static var dataInconsistency: Int32 { -3 }
+    static var connectionLoss: Int32 { -4 }
+    static var marshallingError: Int32 { -5 }
+    static var unimplemented: Int32 { -6 }
+    static var operationTimeout: Int32 { -7 }
+    static var badArguments: Int32 { -8 }
+    static var invalidState: Int32 { -9 }
+    static var unknownSession: Int32 { -12 }
+    static var newConfigNoQuorum: Int32 { -13 }
+    static var reconfigInProgress: Int32 { -14 }
+    static var sslConnectionError: Int32 { -15 }
+    static var apiError: Int32 { -100 }
+    static var noNode: Int32 { -101 }
+    static var noAuth: Int32 { -102 }
+    static var badVersion: Int32 { -103 }
+    static var noChildrenForEphemerals: Int32 { -108 }
+    static var nodeExists: Int32 { -110 }
+    static var notEmpty: Int32 { -111 }
+    static var sessionExpired: Int32 { -112 }
+    static var invalidACL: Int32 { -114 }
+    static var authFailed: Int32 { -115 }
+    static var closing: Int32 { -116 }
+    static var sessionMoved: Int32 { -118 }
+    static var notReadOnly: Int32 { -119 }
+    static var requestTimeout: Int32 { -122 }
+    static var authenticationRequired: Int32 { -124 }
+    static var quotaExceeded: Int32 { -125 }
+    static var throttled: Int32 { -127 }
+}
+
+extension TransportError {
+    /// Converts the status with which a server or the C client completed a request.
+    ///
+    /// A request is known not to have been executed only if the server itself rejected it. A closed connection fails
+    /// all of its pending requests, with a status that depends on how it was closed.
+    init(status: Int32) {
+        let (code, mayBeExecuted): (ZooKeeperError.Code, Bool) =
+            switch status {
+            case ProtocolStatus.noNode: (.noNode, false)
+            case ProtocolStatus.nodeExists: (.nodeExists, false)
+            case ProtocolStatus.notEmpty: (.notEmpty, false)
+            case ProtocolStatus.badVersion: (.badVersion, false)
+            case ProtocolStatus.noChildrenForEphemerals: (.noChildrenForEphemerals, false)
+            case ProtocolStatus.noAuth: (.notAuthorized, false)
+            case ProtocolStatus.invalidACL: (.invalidACL, false)
+            case ProtocolStatus.badArguments: (.invalidArgument, false)
+            case ProtocolStatus.unimplemented: (.unimplemented, false)
+            case ProtocolStatus.sessionMoved: (.sessionMoved, false)
+            case ProtocolStatus.notReadOnly: (.notReadOnly, false)
+            case ProtocolStatus.throttled: (.throttled, false)
+            case ProtocolStatus.quotaExceeded: (.quotaExceeded, false)
+            case ProtocolStatus.authenticationRequired: (.authenticationRequired, false)
+            case ProtocolStatus.authFailed: (.authenticationFailed, true)
+            case ProtocolStatus.sessionExpired, ProtocolStatus.unknownSession: (.sessionExpired, true)
+            case ProtocolStatus.invalidState: (.sessionExpired, true)
+            case ProtocolStatus.closing: (.closed, true)
+            case ProtocolStatus.requestTimeout: (.requestTimedOut, true)
+            // Servers never send these codes. The C client uses them when it closes a connection.
+            case ProtocolStatus.connectionLoss, ProtocolStatus.operationTimeout, ProtocolStatus.systemError,
+                ProtocolStatus.runtimeInconsistency:
+                (.connectionLost, true)
+            case ProtocolStatus.dataInconsistency, ProtocolStatus.marshallingError, ProtocolStatus.newConfigNoQuorum,
+                ProtocolStatus.reconfigInProgress, ProtocolStatus.sslConnectionError:
+                (.server(status), false)
+            default: (.server(status), status > ProtocolStatus.apiError)
+            }
+        self.init(code: code, mayBeExecuted: mayBeExecuted)
+    }
+
+    /// Converts the status of a transaction that failed at the operation with this index, if that is known.
+    init(status: Int32, ofOperation index: Int?, in operations: [Transaction.Operation]) {
+        self.init(status: status)
+        if !mayBeExecuted { failedOperation = index }
+        if status == ProtocolStatus.sessionExpired, let index, case .create(_, _, let mode, _) = operations[index] {
+            mayBeLocalSession = mode.isEphemeral
+        }
+    }
+
+    /// Converts the status with which the C client rejected a request without sending it.
+    init(submitStatus status: Int32) {
+        // Here this status means that the request could not be queued on the connection.
+        let code = status == ProtocolStatus.marshallingError ? .connectionLost : TransportError(status: status).code
+        self.init(code: code, mayBeExecuted: false)
+    }
+}

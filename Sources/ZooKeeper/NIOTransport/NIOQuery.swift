@@ -1,0 +1,43 @@
+#if NIOTransport
+import NIOCore
+
+/// Exchanges one message with a server outside a session.
+enum NIOQuery {
+    /// Sends `request` to a numeric address, and blocks until the server has sent `limit` bytes or closed the connection.
+    static func send(
+        _ request: [UInt8], to address: String, tls: NIOTLSConnector.Client?, limit: Int, timeout: Duration,
+        on loop: any NIOCore.EventLoop
+    ) throws(ConnectionFailure) -> [UInt8] {
+        let (result, isFinished) = (Promise<Result<[UInt8], ConnectionFailure>>(), Latch())
+        loop.execute {
+            var (response, connection, timer): ([UInt8], ServerConnection?, Scheduled<Void>?) = ([], nil, nil)
+            func finish(_ outcome: Result<[UInt8], ConnectionFailure>) {
+                timer.take()?.cancel()
+                connection.take()?.close()
+                result.resolve(outcome)
+                isFinished.open()
+            }
+            timer = loop.assumeIsolated().scheduleTask(in: TimeAmount(timeout)) { finish(.failure(.timedOut)) }
+            connection = ServerConnection(tls: tls.map(NIOTLSHandshake.init)) { event in
+                switch event {
+                case .progress: break
+                case .opened:
+                    var packets = OutgoingPackets()
+                    packets.append { $0.writeBytes(request) }
+                    connection?.send(&packets)
+                case .received(let bytes):
+                    response += bytes.readableBytesView.prefix(limit - response.count)
+                    if response.count == limit { finish(.success(response)) }
+                case .failed(let failure):
+                    let hasEnded = failure.isClosedByServer && !failure.isUnansweredHandshake
+                    finish(hasEnded ? .success(response) : .failure(failure))
+                }
+            }
+            let opening = connection
+            opening?.connect(to: address, on: loop)
+        }
+        isFinished.wait()
+        return try (result.current ?? .failure(.timedOut)).get()
+    }
+}
+#endif

@@ -1,0 +1,110 @@
+#if NIOTransport
+import NIOCore
+
+/// Handles the packets from a server.
+extension ProtocolMachine {
+    /// Handles bytes from the server. After a failure, close the connection and call ``connectionLost()``.
+    mutating func receive(_ bytes: ByteBuffer, at now: Uptime) throws(ConnectionFailure) {
+        guard phase != .disconnected, phase != .ended else { return }
+        lastReceive = now
+        frames.append(bytes)
+        do {
+            while phase != .ended, let frame = try frames.next(lengths: expectedLengths) {
+                switch frame {
+                case .packet(var packet) where phase == .handshaking: try handle(try packet.readConnectResponse())
+                case .packet(var packet): try handle(try packet.readResponseHeader(), &packet)
+                case .oversized(var packet, let length): try reject(try packet.readResponseHeader(), length: length)
+                }
+            }
+        } catch {
+            guard phase == .handshaking else { throw .malformedResponse }
+            // The client finds out separately whether the port requires TLS.
+            throw frames.startsWithTLSRecord ? .closed : .notZooKeeper
+        }
+        sendQueuedRequests()
+    }
+
+    private var expectedLengths: ClosedRange<Int> {
+        switch phase {
+        case .handshaking: ConnectResponse.lengths
+        case .authenticating: ResponseHeader.length...65_536
+        case .disconnected, .connected, .closing, .ended: ResponseHeader.length...Int(Int32.max)
+        }
+    }
+
+    private mutating func handle(_ response: ConnectResponse) throws(MalformedPacket) {
+        // The client never accepts a read-only connection, so no server would offer one.
+        guard !response.isReadOnly else { throw MalformedPacket() }
+        if let identity, response.timeout <= .zero || response.identity.id != identity.id {
+            phase = .ended
+            return events.append(.expired)
+        }
+        guard response.timeout > .zero else { throw MalformedPacket() }
+        (identity, timeout, phase) = (response.identity, response.timeout, .authenticating)
+        continueAuthentication(with: saslToken.take())
+    }
+
+    private mutating func handle(_ header: ResponseHeader, _ body: inout ByteBuffer) throws(MalformedPacket) {
+        if phase == .authenticating {
+            guard header.status == 0 else { return events.append(.saslRejected) }
+            return events.append(.saslChallenge(body.readableBytes == 0 ? [] : try body.readData()))
+        }
+        switch header.xid {
+        case ReservedXID.notification:
+            let (kind, path) = try body.readWatchEvent(in: chroot)
+            watches.fire(kind, at: path) { events.append(.fired($0, kind)) }
+        // These must not advance `lastZxid`. If the connection were lost before the remaining watches are restored, the
+        // next server would not report their earlier changes.
+        case ReservedXID.ping: break
+        // Only a new connection can try again, for example after the server has throttled the request.
+        case ReservedXID.setWatches: if header.status != 0 { throw MalformedPacket() }
+        case ReservedXID.auth: try handleAuthentication(status: header.status)
+        case lastXID where phase == .closing:
+            phase = .ended
+            events.append(.closed)
+        default:
+            // Keep the request until its response is decoded, so that a malformed one fails it with the connection.
+            guard let request = pending.first, request.xid == header.xid else { throw MalformedPacket() }
+            let result =
+                header.status == 0
+                ? try body.readReply(to: request, in: chroot) : .failure(TransportError(status: header.status))
+            if let watch = request.watch { watches.recordResponse(watch, status: header.status) }
+            completeFirstRequest(header, result)
+        }
+    }
+
+    /// Fails one request instead of the connection, which would fail again whenever the request was retried.
+    private mutating func reject(_ header: ResponseHeader, length: Int) throws(MalformedPacket) {
+        guard pending.first?.xid == header.xid else { throw MalformedPacket() }
+        let detail =
+            "the response is \(length) bytes, which exceeds the limit of \(FrameDecoder.maximumLength) bytes: "
+            + "spread the children over several znodes"
+        completeFirstRequest(header, .failure(TransportError(code: .dataTooLarge, mayBeExecuted: true, detail: detail)))
+    }
+
+    private mutating func completeFirstRequest(_ header: ResponseHeader, _ result: Result<Reply, TransportError>) {
+        lastZxid = max(lastZxid, header.zxid)
+        events.append(.completed(pending.removeFirst().id, result))
+    }
+
+    private mutating func handleAuthentication(status: Int32) throws(MalformedPacket) {
+        guard !presented.isEmpty else { throw MalformedPacket() }
+        let (credential, id) = presented.removeFirst()
+        if let id {
+            events.append(.completed(id, status == 0 ? .success(.done) : .failure(TransportError(status: status))))
+        }
+        guard status == 0 else {
+            phase = .ended
+            return events.append(.authenticationFailed)
+        }
+        if id != nil, !accepted.contains(credential) { accepted.append(credential) }
+    }
+}
+
+extension ConnectionFailure {
+    static let notZooKeeper = Self(
+        code: .notZooKeeper, explanation: "the service there does not speak ZooKeeper's protocol; check the port")
+    static let malformedResponse = Self(
+        explanation: "a response does not follow ZooKeeper's protocol; check any proxy in front of the server")
+}
+#endif

@@ -1,0 +1,24 @@
+#if NIOTransport
+/// What is needed to decode the response to a request that has been sent.
+struct PendingRequest: Sendable {
+    let xid: Int32
+    let opcode: Opcode
+    let id: RequestID
+    /// The watch that the request sets.
+    let watch: RegisteredWatch?
+    /// Empty unless the request is a transaction.
+    let operations: [Transaction.Operation]
+
+    init(_ request: Request, xid: Int32, id: RequestID) {
+        (self.xid, opcode, self.id) = (xid, request.opcode, id)
+        watch =
+            switch request {
+            case .get(let path, let watch?): RegisteredWatch(id: watch, path: path, list: .data)
+            case .exists(let path, let watch?): RegisteredWatch(id: watch, path: path, list: .exists)
+            case .children(let path, let watch?): RegisteredWatch(id: watch, path: path, list: .children)
+            default: nil
+            }
+        operations = if case .commit(let operations) = request { operations } else { [] }
+    }
+}
+#endif

@@ -1,0 +1,56 @@
+#if canImport(Glibc)
+internal import CZooKeeperSupport
+import Locking
+
+/// The functions of a security library, which is loaded on first use and never unloaded.
+///
+/// `@unchecked Sendable`: the table is filled before it is shared, and is never freed.
+@dynamicMemberLookup
+struct FunctionTable<Functions>: @unchecked Sendable {
+    typealias Binder = (UnsafeMutableRawPointer, UnsafeMutablePointer<Functions>) -> UnsafePointer<CChar>?
+
+    private let functions: UnsafePointer<Functions>
+
+    subscript<Function>(dynamicMember name: KeyPath<Functions, Function>) -> Function {
+        functions.pointee[keyPath: name]
+    }
+
+    /// - Parameters:
+    ///   - names: The file names that the library has on different distributions.
+    ///   - remedy: What needs the library, and how to install it.
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
+    init(loading names: [String], remedy: String, bind: Binder) throws(ZooKeeperError) {
+        func missing(_ reason: String) -> ZooKeeperError {
+            .currentDescriptorShortage()
+                ?? ZooKeeperError(.libraryMissing, operation: "connect", detail: "\(remedy) (\(reason))")
+        }
+        var (found, reasons): ((SharedLibrary, String)?, [String]) = (nil, [])
+        for name in names where found == nil {
+            do {
+                found = (try SharedLibrary(name, prefersOwnSymbols: false), name)
+            } catch {
+                reasons.append(error.reason)
+            }
+        }
+        guard let (library, name) = found else { throw missing(reasons.joined(separator: "; ")) }
+        let table = UnsafeMutablePointer<Functions>.allocate(capacity: 1)
+        if let symbol = bind(library.handle, table) {
+            table.deallocate()
+            throw missing("\(name) has no '\(String(cString: symbol))'")
+        }
+        functions = UnsafePointer(table)
+    }
+
+    /// Returns the table in `cache`, or loads it. A failure is not cached, so the next call tries again.
+    static func cached(
+        in cache: borrowing Locked<Self?>, load: @Sendable () throws(ZooKeeperError) -> Self
+    ) throws(ZooKeeperError) -> Self {
+        try cache.withLock { cached throws(ZooKeeperError) in
+            if let cached { return cached }
+            let table = try load()
+            cached = table
+            return table
+        }
+    }
+}
+#endif

@@ -1,0 +1,83 @@
+#if canImport(Glibc)
+internal import CZooKeeperSupport
+
+/// The client side of one TLS connection. It converts between plaintext and ciphertext in memory, and performs no
+/// network I/O.
+final class TLSEngine {
+    let library: OpenSSL
+    let connection: OpaquePointer
+    let settings: TLS
+    /// The name or address that the server's certificate must be valid for.
+    let host: String
+    /// The buffers for ciphertext, which `connection` owns.
+    private let incoming: OpaquePointer?
+    private let outgoing: OpaquePointer?
+
+    /// Reads the connector's files, which can block.
+    init(_ connector: TLSConnector, host: String) throws(ConnectionFailure) {
+        let name = try TLSHostName(host)
+        (library, settings, connection) = (connector.library, connector.settings, try connector.makeConnection())
+        self.host = name.text
+        (incoming, outgoing) = (library.BIO_new(library.BIO_s_mem()), library.BIO_new(library.BIO_s_mem()))
+        library.SSL_set_bio(connection, incoming, outgoing)
+
+        let (setServerName, noPartialWildcards): (Int32, UInt32) = (55, 4)
+        library.SSL_set_hostflags(connection, noPartialWildcards)
+        guard !settings.verifiesHostName || library.SSL_set1_host(connection, name.text) == 1,
+            !name.isServerName || library.SSL_ctrl(connection, setServerName, 0, name.text) == 1
+        else {
+            library.ERR_clear_error()
+            throw TLSHostName.invalid(host)
+        }
+    }
+
+    deinit { library.SSL_free(connection) }
+
+    /// Supplies ciphertext from the server.
+    func receive(_ ciphertext: [UInt8]) { _ = library.BIO_write(incoming, ciphertext, Int32(ciphertext.count)) }
+
+    /// Removes and returns the ciphertext to send to the server.
+    func takeCiphertext() -> [UInt8] { library.drain(outgoing) }
+
+    /// Continues the handshake, and returns whether it is complete.
+    func advanceHandshake() throws(ConnectionFailure) -> Bool { try perform { library.SSL_connect(connection) } > 0 }
+
+    func encrypt(_ plaintext: [UInt8]) throws(ConnectionFailure) {
+        // A write to a memory buffer cannot be partial, because renegotiation is disabled.
+        guard try perform({ library.SSL_write(connection, plaintext, Int32(plaintext.count)) }) == plaintext.count
+        else { throw .closed }
+    }
+
+    /// Returns the plaintext of the next record, or an empty array if more ciphertext is needed.
+    func decrypt() throws(ConnectionFailure) -> [UInt8] {
+        var result = Result<Int, ConnectionFailure>.success(0)
+        let plaintext = [UInt8](unsafeUninitializedCapacity: 16_384) { buffer, length in
+            result = Result { [buffer] () throws(ConnectionFailure) in
+                try perform { library.SSL_read(connection, buffer.baseAddress, 16_384) }
+            }
+            length = (try? result.get()) ?? 0
+        }
+        _ = try result.get()
+        return plaintext
+    }
+
+    /// Queues the alert that announces the end of the connection.
+    func close() {
+        _ = library.SSL_shutdown(connection)
+        library.ERR_clear_error()
+    }
+
+    /// Returns the positive result of an OpenSSL call, or 0 if the call needs more ciphertext.
+    private func perform(_ call: () -> Int32) throws(ConnectionFailure) -> Int {
+        library.ERR_clear_error()
+        let result = call()
+        if result > 0 { return Int(result) }
+        let (wantsRead, isClosed): (Int32, Int32) = (2, 6)
+        switch library.SSL_get_error(connection, result) {
+        case wantsRead: return 0
+        case isClosed: throw .closed
+        default: throw explain(library.takeFailure())
+        }
+    }
+}
+#endif

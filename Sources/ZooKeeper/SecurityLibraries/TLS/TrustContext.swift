@@ -1,0 +1,135 @@
+#if canImport(Glibc)
+internal import CZooKeeperSupport
+import Glibc
+import Locking
+
+/// An OpenSSL context with the authorities that may sign the servers' certificates.
+///
+/// Decoding a trust store of the system's size takes a tenth of a second, so all clients of the process share a context
+/// until its file changes.
+///
+/// `@unchecked Sendable`: nothing changes after initialization, and OpenSSL lets threads share a context.
+final class TrustContext: @unchecked Sendable {
+    /// Everything that a context is made from.
+    private struct Source: Equatable {
+        /// `nil` if the system has only a directory of authorities.
+        var file: CertificateFile?
+        /// When the system's directories last changed. OpenSSL reads them on demand, and keeps what it has found.
+        var directoryTimes: [Int] = []
+    }
+
+    private final class Slot: Sendable {
+        let file: String
+        let password: String
+        /// Locked while the context is created, so that concurrent handshakes wait for one result.
+        let current = Locked<(source: Source, context: TrustContext)?>(nil)
+
+        init(file: String, password: String) { (self.file, self.password) = (file, password) }
+    }
+
+    /// The most recently used slot comes last.
+    private static let slots = Locked<[Slot]>([])
+    private static let maximumSlots = 16
+
+    let pointer: OpaquePointer
+    private let library: OpenSSL
+
+    /// Returns the context for the current contents of the authority file. This call can block.
+    static func shared(for settings: TLS, library: OpenSSL) throws(ConnectionFailure) -> TrustContext {
+        let slot = slots.withLock { slots in
+            let index = slots.firstIndex {
+                $0.file == settings.authorityFile && $0.password == settings.authorityPassword
+            }
+            slots.append(
+                index.map { slots.remove(at: $0) }
+                    ?? Slot(file: settings.authorityFile, password: settings.authorityPassword))
+            if slots.count > maximumSlots { slots.removeFirst() }
+            return slots[slots.count - 1]
+        }
+        let file = slot.file.isEmpty ? nil : try CertificateFile(slot.file, role: "authority file")
+        let source = file.map { Source(file: $0) } ?? systemSource(library)
+        return try slot.current.withLock { current throws(ConnectionFailure) in
+            if let current, current.source == source { return current.context }
+            let context = try TrustContext(
+                source.file, isSystem: file == nil, password: slot.password, library: library)
+            current = (source, context)
+            return context
+        }
+    }
+
+    private static func systemSource(_ library: OpenSSL) -> Source {
+        func path(_ variable: String, or standard: UnsafePointer<CChar>?) -> String {
+            (UnsafePointer(getenv(variable)) ?? standard).map { String(cString: $0) } ?? ""
+        }
+        let directories = path("SSL_CERT_DIR", or: library.X509_get_default_cert_dir()).split(separator: ":")
+        let times = directories.flatMap { directory in
+            var status = stat()
+            _ = stat(String(directory), &status)
+            return [status.st_mtim.tv_sec, status.st_mtim.tv_nsec]
+        }
+        let file = path("SSL_CERT_FILE", or: library.X509_get_default_cert_file())
+        return Source(file: try? CertificateFile(file, role: "system's trust store"), directoryTimes: times)
+    }
+
+    private init(_ file: CertificateFile?, isSystem: Bool, password: String, library: OpenSSL) throws(ConnectionFailure)
+    {
+        library.ERR_clear_error()
+        guard let pointer = library.SSL_CTX_new(library.TLS_client_method()) else {
+            throw .tls("cannot initialize OpenSSL (\(library.takeFailure().reason)): check its configuration file")
+        }
+        (self.pointer, self.library) = (pointer, library)
+        // Keep a higher minimum version from the system's configuration.
+        let (setMinimumVersion, getMinimumVersion, version12): (Int32, Int32, Int) = (123, 130, 0x0303)
+        let minimum = max(version12, library.SSL_CTX_ctrl(pointer, getMinimumVersion, 0, nil))
+        guard library.SSL_CTX_ctrl(pointer, setMinimumVersion, minimum, nil) == 1 else {
+            throw .tls("cannot require TLS 1.2 (\(library.takeFailure().reason)): check OpenSSL's configuration file")
+        }
+        let (noRenegotiation, verifyPeer): (UInt64, Int32) = (1 << 30, 1)
+        _ = library.SSL_CTX_set_options(pointer, noRenegotiation)
+        library.SSL_CTX_set_verify(pointer, verifyPeer, nil)
+        if let file, !isSystem {
+            try add(file, password: password)
+            trustEveryCertificate()
+            return
+        }
+        // As in OpenSSL, the directories still apply if the system's file is missing or damaged.
+        if let file { try? add(file, password: "") }
+        guard library.SSL_CTX_set_default_verify_dir(pointer) == 1,
+            library.SSL_CTX_set_default_verify_store(pointer) == 1
+        else {
+            throw .tls(
+                "cannot load the system's trust store (\(library.takeFailure().reason)): specify an authority file")
+        }
+    }
+
+    deinit { library.SSL_CTX_free(pointer) }
+
+    private var store: UnsafeMutableRawPointer? { library.SSL_CTX_get_cert_store(pointer) }
+
+    private func add(_ file: CertificateFile, password: String) throws(ConnectionFailure) {
+        let bundle = try CertificateBundle(file, contents: .certificates, password: password, library: library)
+        defer { withExtendedLifetime(bundle) {} }
+        for certificate in bundle.certificates where library.X509_STORE_add_cert(store, certificate) != 1 {
+            throw file.failure(library.takeFailure().reason)
+        }
+    }
+
+    /// Makes every certificate in the store a trust anchor, as Java does, even if it is not a root.
+    private func trustEveryCertificate() {
+        // On the store, this flag would also shorten the chain that OpenSSL builds for the client's own certificate.
+        let allowPartialChain: UInt = 0x8_0000
+        _ = library.X509_VERIFY_PARAM_set_flags(library.SSL_CTX_get0_param(pointer), allowPartialChain)
+        // Without key identifiers, OpenSSL would try only the first of several authorities that have the same subject.
+        library.X509_STORE_set_check_issued(store) { _, certificate, issuer in
+            guard let library = try? OpenSSL.shared() else { return 0 }
+            // An entry in the error queue would make the handshake fail later.
+            _ = library.ERR_set_mark()
+            defer { _ = library.ERR_pop_to_mark() }
+            let isIssuer =
+                library.X509_check_issued(issuer, certificate) == 0
+                && library.X509_verify(certificate, library.X509_get0_pubkey(issuer)) == 1
+            return isIssuer ? 1 : 0
+        }
+    }
+}
+#endif
