@@ -39,3 +39,56 @@ jobs:
         if: matrix.stage == 'lint'
         uses: docker://rhysd/actionlint:1.7.7
       - run: .ci/run ${{ matrix.stage }}
+
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    container:
+      image: swift:6.3-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
+      - run: .ci/run unit
+
+  # These platforms have no usable C client, so each job takes a lock over the SwiftNIO transport.
+  ubuntu-22-04:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: swift:6.3-jammy
+    services:
+      zookeeper:
+        image: zookeeper:3.9
+    steps:
+      - uses: actions/checkout@v4
+      - run: swift run --package-path Tests/Platforms take-lock zookeeper:2181
+
+  static-linux-sdk:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: swift:6.3.1-bookworm
+    services:
+      zookeeper:
+        image: zookeeper:3.9
+    steps:
+      - uses: actions/checkout@v4
+      - name: Install the SDK that matches the toolchain
+        run: |
+          apt-get update -q && apt-get install -qy --no-install-recommends curl jq
+          sdk=$(curl -fsSL https://www.swift.org/api/v1/install/releases.json |
+            jq -c '.[] | select(.name == "6.3.1") | .platforms[] | select(.platform == "static-sdk")')
+          version=$(echo "$sdk" | jq -r '.version // "0.0.1"')
+          swift sdk install --checksum "$(echo "$sdk" | jq -r .checksum)" \
+            "https://download.swift.org/swift-6.3.1-release/static-sdk/swift-6.3.1-RELEASE/swift-6.3.1-RELEASE_static-linux-$version.artifactbundle.tar.gz"
+      - run: swift build --swift-sdk x86_64-swift-linux-musl --enable-all-traits --target ZooKeeperTestKit
+      - run: swift build --package-path Tests/Platforms --swift-sdk x86_64-swift-linux-musl
+      - run: Tests/Platforms/.build/x86_64-swift-linux-musl/debug/take-lock zookeeper:2181
+
+  macos:
+    runs-on: macos-26
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: swift test
+      - run: brew install zookeeper && zkServer start
+      - run: swift run --package-path Tests/Platforms take-lock localhost:2181

@@ -98,6 +98,13 @@ def _build_ours_threaded():
     return ["env", "ZOOKEEPER_C_CLIENT=libzookeeper_mt.so.2", *_build_ours()]
 
 
+def _build_ours_nio():
+    """The same program over the SwiftNIO transport. It has its own build folder, because its traits differ."""
+    build = ["swift", "build", "-c", "release", "--package-path", HERE, "--scratch-path", _built("nio")]
+    _run(["env", "ZOOKEEPER_LOCKS_TRANSPORTS=all", *build, "--product", "contender", "-Xlinker", "--strip-debug"])
+    return ["env", "ZOOKEEPER_TRANSPORT=nio", os.path.join(_built("nio"), "release", "contender")]
+
+
 def _build_floor(protocol, on_loop=False):
     install("gcc", "libc6-dev", "libzookeeper-mt-dev", "libzookeeper-st2")
     program, names, options = _built("floor"), ["floor.c", "queue.c", "protocol.c"], ["-lzookeeper_mt"]
@@ -232,6 +239,7 @@ _NOT_DEEP = {f"{group}-{depth}": _POLLS for group in ("W3a", "W3b") for depth in
 ALL = [
     Entry(OURS, _build_ours),
     Entry("ours-threaded", _build_ours_threaded, cannot={"W9": _COUNTED_ONCE}),
+    Entry("ours-nio", _build_ours_nio, cannot={"W9": _COUNTED_ONCE}),
     Entry("ours-unkeyed", _build_ours, only=("W12",), key_options={"unkeyed": True}),
     _floor("fast"),
     _floor("default", **{"W9": _SAME_BUT_SLOWER}),

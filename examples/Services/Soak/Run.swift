@@ -24,6 +24,7 @@ struct Run: Sendable {
             WorkerAssignment(
                 environment: environment, number: $0, seed: soak.seed, start: start, end: end,
                 disabledRule: soak.leaveOut, directory: directory,
+                usesNIOTransport: soak.mixedTransports && $0.isMultiple(of: 2),
                 workloads: Workload.allCases.filter(soak.workloads.contains), locksKeySet: $0 == soak.workers,
                 overloadCalls: $0 == 1 ? soak.overload : 0)
         }

@@ -52,6 +52,9 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Flag(help: "Connect the workers to the servers with mutual TLS.")
     var tls = false
 
+    @Flag(help: "Connect every second worker over SwiftNIO. Build with ZOOKEEPER_LOCKS_TRANSPORTS=all.")
+    var mixedTransports = false
+
     @Flag(help: "Print one JSON object per line.")
     var json = false
 

@@ -16,6 +16,7 @@ struct WorkerAssignment: Assignment {
     var disabledRule: DisabledRule?
     /// The directory for journals.
     var directory: String
+    var usesNIOTransport = false
     /// How long each lock is held; `nil` for a random time.
     var holdLength: Duration?
     /// How long a holder keeps working during a shutdown, even if it is cancelled.
