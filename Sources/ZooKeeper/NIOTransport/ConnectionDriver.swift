@@ -16,7 +16,7 @@ final class ConnectionDriver {
     private var attempt: ConnectionAttempt?
     private var isConnected = false
     /// Starts the next attempt, checks on the current one or on the connection, or ends the wait for a close.
-    private var timer: Scheduled<Void>?
+    private let timer: LoopTimer
     /// Set once the transport is closing.
     private var onClosed: (() -> Void)?
     /// These are exchanged with the machine's, so that neither is allocated for each packet.
@@ -24,7 +24,9 @@ final class ConnectionDriver {
     private var outgoing = OutgoingPackets()
     private var isDelivering = false
 
-    init(_ transport: NIOTransport, _ session: Session) { (self.transport, self.session) = (transport, session) }
+    init(_ transport: NIOTransport, _ session: Session) {
+        (self.transport, self.session, timer) = (transport, session, LoopTimer(on: transport.loop))
+    }
 
     // MARK: Connecting
 
@@ -61,7 +63,7 @@ final class ConnectionDriver {
             $0.policy.checkAttempt(at: .now, serverCount: serverCount, sessionTimeout: $0.machine.timeout)
         }
         guard let delay else { return fail(.timedOut) }
-        setTimer(after: delay, checkAttempt)
+        timer.set(after: delay, checkAttempt)
     }
 
     private func handle(_ event: ConnectionAttempt.Event) {
@@ -98,7 +100,7 @@ final class ConnectionDriver {
         switch transport.state.withLock({ $0.machine.checkLiveness(at: .now) }) {
         case .serverIsSilent: fail(.timedOut)
         case .checkAgain(let delay):
-            setTimer(after: delay, checkLiveness)
+            timer.set(after: delay, checkLiveness)
             flush()
         }
     }
@@ -183,7 +185,7 @@ final class ConnectionDriver {
             transport.state.withLock { $0.policy.recordDisconnection() }
             disconnect()
             // The session may suspend the connection when it learns of the loss.
-            return setTimer(after: .milliseconds(1), connectIfIdle)
+            return timer.set(after: .milliseconds(1), connectIfIdle)
         }
         let servers = servers + (transport.security?.lookups.pendingNames ?? []).map { ServerRoute(name: $0) }
         let decision = transport.state.withLock { state in
@@ -195,7 +197,7 @@ final class ConnectionDriver {
         }
         disconnect()
         switch decision {
-        case .retry(let delay): setTimer(after: delay, connectIfIdle)
+        case .retry(let delay): timer.set(after: delay, connectIfIdle)
         case .endSession(let code): session.end(code)
         }
     }
@@ -206,7 +208,7 @@ final class ConnectionDriver {
     }
 
     private func disconnect() {
-        timer.take()?.cancel()
+        timer.cancel()
         attempt.take()?.cancel()
         isConnected = false
         transport.state.withLock { $0.machine.connectionLost() }
@@ -218,13 +220,8 @@ final class ConnectionDriver {
     func close(then onClosed: @escaping () -> Void) {
         self.onClosed = onClosed
         guard transport.state.withLock({ $0.machine.close() }) else { return disconnect() }
-        setTimer(after: Self.closeTimeout, disconnect)
+        timer.set(after: Self.closeTimeout, disconnect)
         flush()
-    }
-
-    private func setTimer(after delay: Duration, _ body: @escaping () -> Void) {
-        timer?.cancel()
-        timer = transport.loop.assumeIsolated().scheduleTask(in: TimeAmount(delay), body)
     }
 }
 #endif

@@ -10,14 +10,15 @@ enum NIOQuery {
     ) throws(ConnectionFailure) -> [UInt8] {
         let (result, isFinished) = (Promise<Result<[UInt8], ConnectionFailure>>(), Latch())
         loop.execute {
-            var (response, connection, timer): ([UInt8], ServerConnection?, Scheduled<Void>?) = ([], nil, nil)
+            var (response, connection): ([UInt8], ServerConnection?) = ([], nil)
+            let timer = LoopTimer(on: loop)
             func finish(_ outcome: Result<[UInt8], ConnectionFailure>) {
-                timer.take()?.cancel()
+                timer.cancel()
                 connection.take()?.close()
                 result.resolve(outcome)
                 isFinished.open()
             }
-            timer = loop.assumeIsolated().scheduleTask(in: TimeAmount(timeout)) { finish(.failure(.timedOut)) }
+            timer.set(after: timeout) { finish(.failure(.timedOut)) }
             connection = ServerConnection(tls: tls.map(NIOTLSHandshake.init)) { event in
                 switch event {
                 case .progress: break
