@@ -32,23 +32,26 @@ struct BatchClaimServerTests {
     }
 
     @Test(.startsServers) func thousandsOfItemsAreClaimedAndReleasedInBulk() async throws {
-        try await SharedServer.withClient { client in
-            let jobs = try client.batchClaim("/jobs")
-            let items = Self.items(5000)
-            let first = try await timing("3000 claims") { try await jobs.claim(items, upTo: 3000) }
-            #expect(first.count == 3000)
-            // This claim has to skip the 3,000 items that are already claimed.
-            let second = try await timing("50 claims after skipping 3000 claimed items") {
-                try await jobs.claim(items, upTo: 50)
+        try await SharedServer.withRoot { configuration in
+            // On a busy machine, 3,000 claims can take longer than the default request timeout.
+            try await ZooKeeperClient.with(configuration.patient) { client in
+                let jobs = try client.batchClaim("/jobs")
+                let items = Self.items(5000)
+                let first = try await timing("3000 claims") { try await jobs.claim(items, upTo: 3000) }
+                #expect(first.count == 3000)
+                // This claim has to skip the 3,000 items that are already claimed.
+                let second = try await timing("50 claims after skipping 3000 claimed items") {
+                    try await jobs.claim(items, upTo: 50)
+                }
+                #expect(second.items.map(\.id) == Array(items[3000..<3050]))
+                await timing("3050 releases") {
+                    await first.release()
+                    await second.release()
+                }
+                // Deleting this many znodes can take longer than `release()` waits.
+                try await waitForChildren(of: NodePath("/jobs/claims"), client, count: 0)
+                try await waitForChildren(of: NodePath("/jobs/attempts"), client, count: 0)
             }
-            #expect(second.items.map(\.id) == Array(items[3000..<3050]))
-            await timing("3050 releases") {
-                await first.release()
-                await second.release()
-            }
-            // Deleting this many znodes can take longer than `release()` waits.
-            try await waitForChildren(of: NodePath("/jobs/claims"), client, count: 0)
-            try await waitForChildren(of: NodePath("/jobs/attempts"), client, count: 0)
         }
     }
 
