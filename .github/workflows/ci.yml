@@ -61,7 +61,7 @@ jobs:
         image: zookeeper:3.9
     steps:
       - uses: actions/checkout@v4
-      - run: swift run --package-path Tests/Platforms take-lock zookeeper:2181
+      - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run --package-path Tests/Platforms
 
   static-linux-sdk:
     runs-on: ubuntu-latest
@@ -82,7 +82,7 @@ jobs:
             "https://download.swift.org/swift-6.3.1-release/static-sdk/swift-6.3.1-RELEASE/swift-6.3.1-RELEASE_static-linux-$version.artifactbundle.tar.gz"
       - run: swift build --swift-sdk x86_64-swift-linux-musl --enable-all-traits --target ZooKeeperTestKit
       - run: swift build --package-path Tests/Platforms --swift-sdk x86_64-swift-linux-musl
-      - run: Tests/Platforms/.build/x86_64-swift-linux-musl/debug/take-lock zookeeper:2181
+      - run: ZOOKEEPER_SERVERS=zookeeper:2181 Tests/Platforms/.build/x86_64-swift-linux-musl/debug/take-lock
 
   macos:
     runs-on: macos-26
@@ -91,4 +91,4 @@ jobs:
       - uses: actions/checkout@v4
       - run: swift test
       - run: brew install zookeeper && zkServer start
-      - run: swift run --package-path Tests/Platforms take-lock localhost:2181
+      - run: swift run --package-path Tests/Platforms
