@@ -56,19 +56,25 @@ struct WatchRegistry: Sendable {
     ///
     /// - Parameter prefixLength: The number of bytes that the chroot adds to each path.
     func batches(prefixLength: Int) -> [Batch] {
-        var (batches, size): ([Batch], Int) = ([], Self.maximumBatchSize)
+        var (batches, batch, size): ([Batch], Batch, Int) = ([], Batch(), 0)
         for (path, entries) in watches {
-            let (kinds, length) = (Set(entries.map(\.kind)), 4 + prefixLength + path.string.utf8.count)
-            if size + length * kinds.count > Self.maximumBatchSize {
-                batches.append(Batch())
-                size = 0
+            let length = 4 + prefixLength + path.string.utf8.count
+            var previous: Kind?
+            // The entries are sorted by kind, and each kind is listed once.
+            for (_, kind) in entries where kind != previous {
+                if size > 0, size + length > Self.maximumBatchSize {
+                    batches.append(batch)
+                    (batch, size) = (Batch(), 0)
+                }
+                (previous, size) = (kind, size + length)
+                switch kind {
+                case .data: batch.data.append(path)
+                case .missing: batch.missing.append(path)
+                case .children: batch.children.append(path)
+                }
             }
-            size += length * kinds.count
-            if kinds.contains(.data) { batches[batches.count - 1].data.append(path) }
-            if kinds.contains(.missing) { batches[batches.count - 1].missing.append(path) }
-            if kinds.contains(.children) { batches[batches.count - 1].children.append(path) }
         }
-        return batches
+        return size > 0 ? batches + [batch] : batches
     }
 
     private mutating func remove(at path: NodePath, where condition: (UInt64, Kind) -> Bool) {
