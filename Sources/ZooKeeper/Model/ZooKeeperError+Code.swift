@@ -102,7 +102,7 @@ extension ZooKeeperError {
         public static let tooManySessions = Code(kind: .tooManySessions)
         /// ZooKeeper's C client, or a library that TLS or SASL needs, is not installed on this machine.
         ///
-        /// The portable build, which macOS uses, has no C client and reports this code for every real connection.
+        /// The client also reports this code if the selected transport was not built; see <doc:Platforms>.
         public static let libraryMissing = Code(kind: .libraryMissing)
         /// The C client could not be initialized, or a server's response does not match the request.
         public static let internalInconsistency = Code(kind: .internalInconsistency)
