@@ -42,15 +42,18 @@ let upcomingFeatures: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0409-access-level-on-imports.md
     .enableUpcomingFeature("InternalImportsByDefault"),
-    // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0444-member-import-visibility.md
-    .enableUpcomingFeature("MemberImportVisibility"),
     // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0461-async-function-isolation.md
     // A request made from an actor resumes on that actor, with no hop through the global executor.
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
+/// The settings for the `ZooKeeper` target, which omit `MemberImportVisibility`. Depending on the order of imports,
+/// Swift 6.3 attributes the C library's types to SwiftNIO's private C module, and then rejects their members.
+let clientSettings = baseSettings + upcomingFeatures
+
 /// The settings for all other targets.
-let settings = baseSettings + upcomingFeatures
+// https://github.com/swiftlang/swift-evolution/blob/main/proposals/0444-member-import-visibility.md
+let settings = clientSettings + [.enableUpcomingFeature("MemberImportVisibility")]
 
 extension Target.Dependency {
     /// Returns a product of another package that is fetched and built only if `trait` is enabled.
@@ -126,7 +129,7 @@ let package = Package(
             dependencies: ["Locking", .logging, .serviceLifecycle, .metrics, .configuration]
                 + Target.Dependency.nioTransport + linuxOnly(["CZooKeeper"]),
             exclude: needsLinux("CTransport", "Platform/Linux", "SecurityLibraries"),
-            swiftSettings: settings
+            swiftSettings: clientSettings
         ),
         .target(
             name: "ZooKeeperLocks",

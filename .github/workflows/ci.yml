@@ -61,7 +61,7 @@ jobs:
         image: zookeeper:3.9
     steps:
       - uses: actions/checkout@v4
-      - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run --package-path Tests/Platforms
+      - run: ZOOKEEPER_SERVERS=zookeeper:2181 swift run -c release --package-path Tests/Platforms
 
   static-linux-sdk:
     runs-on: ubuntu-latest
