@@ -93,8 +93,11 @@ struct ConnectionOptions: ParsableArguments {
         if configuration.sasl == nil {
             try Environment.rejectEmpty("ZKLOCK_SASL", "ZKLOCK_SASL_FILE", "ZKLOCK_KERBEROS")
         }
-        if configuration.tls != nil || configuration.sasl != nil {
-            do throws(ZooKeeperError) { try configuration.validate() } catch { throw ValidationError(error.detail) }
+        do throws(ZooKeeperError) {
+            configuration.transport = try .fromEnvironment()
+            if configuration.tls != nil || configuration.sasl != nil { try configuration.validate() }
+        } catch {
+            throw ValidationError(error.detail)
         }
         if isVerbose {
             configuration.logger = Logger(label: "zklock") { _ in VerboseLog() }

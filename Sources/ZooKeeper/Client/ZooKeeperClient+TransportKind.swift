@@ -42,15 +42,18 @@ extension ZooKeeperClient.TransportKind {
             detail: "'\(name.sanitized)' is not a valid \(setting): set it to c or nio")
     }
 
+    /// Returns the transport that `ZOOKEEPER_TRANSPORT` selects, or `nil` if the variable is unset or empty.
+    package static func fromEnvironment() throws(ZooKeeperError) -> Self? {
+        guard let name = getenv("ZOOKEEPER_TRANSPORT"), name.pointee != 0 else { return nil }
+        return try named(String(cString: name), in: "ZOOKEEPER_TRANSPORT")
+    }
+
     /// Returns the transport to use; see ``ZooKeeperClient/Configuration/transport``.
     ///
     /// - Throws: ``ZooKeeperError/Code/libraryMissing`` if that transport was not built, or
     ///   ``ZooKeeperError/Code/invalidArgument`` if the environment specifies an unknown one.
     package static func select(_ configured: Self?) throws(ZooKeeperError) -> Self {
-        var requested = configured
-        if requested == nil, let name = getenv("ZOOKEEPER_TRANSPORT"), name.pointee != 0 {
-            requested = try named(String(cString: name), in: "ZOOKEEPER_TRANSPORT")
-        }
+        let requested: Self? = if let configured { configured } else { try fromEnvironment() }
         let kind = requested ?? preferred
         guard built.contains(kind) else { throw kind.notBuiltError }
         return kind
