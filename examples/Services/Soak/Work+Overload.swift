@@ -11,15 +11,17 @@ extension Work {
 
     /// Starts thousands of concurrent calls on distinct keys, at regular intervals.
     ///
-    /// The intervals are counted back from the end of the run. The last burst therefore outlasts the faults, and no
-    /// restart of the worker can hide that it has stalled.
+    /// The intervals are counted back from the end of the run, and a worker that starts after the last burst was due
+    /// starts it immediately. That burst therefore outlasts the faults, and no restart can hide that it has stalled.
     func overload(_: inout SeededGenerator) async throws {
         let last = assignment.end - .seconds(1)
-        let remaining = (last - .now) / Self.overloadInterval
-        let due = remaining < 0 ? assignment.end : last - Self.overloadInterval * Int(remaining)
-        try await cancelWhenGracefulShutdown { try await Task.sleep(until: due) }
-        guard remaining >= 0 else { return }
+        let intervals = max(0, Int((last - .now) / Self.overloadInterval))
+        try await cancelWhenGracefulShutdown { try await Task.sleep(until: last - Self.overloadInterval * intervals) }
+        try await overloadBurst()
+        if intervals == 0 { try await cancelWhenGracefulShutdown { try await Task.sleep(until: assignment.end) } }
+    }
 
+    private func overloadBurst() async throws {
         let lock = try client.keyedLock(Paths.overload)
         let prefix = UUID().uuidString.prefix(8)
         journal.write(.overloadBegan(calls: assignment.overloadCalls))

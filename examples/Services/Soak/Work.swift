@@ -27,7 +27,8 @@ struct Work: Service {
             for (name, job) in assignment.workloads.flatMap(jobs(of:)) {
                 group.addTask {
                     var random = SeededGenerator(seed: assignment.seed(of: name))
-                    while ContinuousClock.now < assignment.end, !Task.isCancelled, !Task.isShuttingDownGracefully {
+                    // A worker that replaces another may start after the end of the run. It still runs each job once.
+                    repeat {
                         do {
                             try await job(&random)
                         } catch {
@@ -35,7 +36,7 @@ struct Work: Service {
                             // outcome.
                             try? await Task.sleep(for: .milliseconds(20))
                         }
-                    }
+                    } while ContinuousClock.now < assignment.end && !Task.isCancelled && !Task.isShuttingDownGracefully
                 }
             }
         }

@@ -20,6 +20,16 @@ extension ExampleTests {
         #expect(workloads["inspections"] ?? 0 >= 4)
     }
 
+    /// This seed kills the first worker 0.1 s after its only burst is due.
+    @Test func replacementWorkerRepeatsLastOverloadBurst() async throws {
+        let soak = try await Example("soak").run(
+            "--minutes", "0.1", "--workers", "2", "--workloads", "overload", "--faults", "kill-worker", "--length",
+            "0.1", "--seed", "6")
+        #expect(soak.status == .exited(0), "\(soak.verdict)")
+        let workloads = try #require(soak.verdict["workloads"] as? [String: Int])
+        #expect(workloads["overloadGrants"] ?? 0 > 0)
+    }
+
     @Test(arguments: ["order", "writers"]) func soakDetectsDisabledSafetyRule(rule: String) async throws {
         let soak = try await Example("soak").run(
             "--minutes", "0.3", "--leave-out", rule, "--workloads", "recipes", "--faults", "kill-worker")
