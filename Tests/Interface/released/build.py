@@ -69,7 +69,8 @@ class Builder:
         """Links an executable from `objects` and the libraries, and returns its path. `main` is its entry point."""
         output, inputs = self.folder / name, self.folder / f"{name}.objects"
         inputs.write_text("".join(f'"{path}"\n' for path in objects + self.libraries))
-        options = ["--strip-debug"] + ([] if main == "main" else [f"--defsym=main={main}"])
+        # BoringSSL, which the SwiftNIO transport uses, needs the C++ library.
+        options = ["--strip-debug", "-lstdc++"] + ([] if main == "main" else [f"--defsym=main={main}"])
         command = ["swiftc", f"@{inputs}", "-o", str(output)] + [part for x in options for part in ("-Xlinker", x)]
         subprocess.run(command, check=True)
         return output
