@@ -23,6 +23,8 @@ struct RequestTable {
         var isWrite: Bool
         /// Whether the request was passed to the transport, in which case a server may have received it.
         var isSent: Bool
+        /// See ``Request/bufferedSize``.
+        var size: Int32 = 0
         var watch: WatchID?
     }
 
@@ -35,11 +37,13 @@ struct RequestTable {
         case reserved
         case cancelled
         case waiting(Entry)
-        /// The caller has stopped waiting, but the response is still needed to determine whether the watch was set.
+        /// The caller has stopped waiting, but the transport still has the request. The response ends its share of the
+        /// backlog, and determines whether its watch was set.
         case abandoned(Details)
     }
 
     private var slots = SlotArray<Slot>()
+    var backlog = RequestBacklog()
 
     var count: Int { slots.count }
 
@@ -84,6 +88,7 @@ struct RequestTable {
     mutating func removeAbandoned(_ id: RequestID) -> WatchID? {
         guard case .abandoned(let details) = slots[id.key] else { return nil }
         _ = slots.remove(id.key)
+        backlog.remove(details.size)
         return details.watch
     }
 
@@ -96,13 +101,15 @@ struct RequestTable {
     /// - Parameter completion: Receives the completion if the caller is still waiting. It is not part of the return
     ///   value because Swift copies a continuation through its value witness table, and this method runs for every
     ///   response.
-    /// - Returns: The request's details.
+    /// - Returns: The request's details, unless neither a caller nor a watch depends on the response.
     mutating func remove(_ id: RequestID, completion: inout Completion?) -> Details? {
         switch slots.remove(id.key) {
         case .waiting(let entry):
             completion = entry.completion
             return entry.details
-        case .abandoned(let details): return details
+        case .abandoned(let details):
+            backlog.remove(details.size)
+            return details.watch == nil ? nil : details
         case .reserved, .cancelled, nil: return nil
         }
     }
@@ -129,9 +136,10 @@ struct RequestTable {
         return overdue.map(\.1)
     }
 
-    /// Stops waiting for the response, but keeps the slot if a watch depends on that response.
+    /// Stops waiting for the response, but keeps the slot if a watch or the backlog depends on that response.
     private mutating func abandon(_ key: UInt64, _ entry: Entry) {
-        if entry.details.isSent, entry.details.watch != nil {
+        if entry.details.isSent, entry.details.watch != nil || entry.details.size > 0 {
+            backlog.add(entry.details.size)
             slots[key] = .abandoned(entry.details)
         } else {
             _ = slots.remove(key)

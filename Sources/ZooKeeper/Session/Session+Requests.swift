@@ -22,7 +22,7 @@ extension Session {
             if case .ended(let code) = core.connectionStatus {
                 return .rejected(RequestFailure(code, wasNeverSent: true))
             }
-            let isSent = core.connectionStatus == .connected
+            let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
             let id = core.requests.insert(
                 RequestTable.Entry(
                     completion: .handler(handler), details: .init(request, deadline: deadline, isSent: isSent)))
@@ -83,7 +83,7 @@ extension Session {
         _ continuation: UnsafeContinuation<RequestResult, Never>
     ) {
         let submission = core.withLock { core -> Submission in
-            let isSent = core.connectionStatus == .connected
+            let isSent = core.connectionStatus == .connected && !core.requests.backlog.parksRequests
             let entry = RequestTable.Entry(
                 completion: .continuation(continuation), details: .init(request, deadline: deadline, isSent: isSent))
             guard core.requests.record(id, entry) else {
@@ -108,6 +108,11 @@ extension Session {
     private func cancel(_ id: RequestID) {
         let (entry, followers) = core.withLock { core in
             let entry = core.requests.cancel(id)
+            if let details = entry?.details, !details.isSent,
+                core.requests.backlog.cancelParked(details.size, of: core.parked.count)
+            {
+                core.purgeParked()
+            }
             return (entry, entry.map { cancelWatch($0.details, &core) } ?? [])
         }
         failSharedWatches(followers)
@@ -141,8 +146,7 @@ extension Session {
                 if case .ended = core.connectionStatus { return ([], nil) }
                 core.id = id
                 core.timeout = timeout
-                let parked = core.parked.filter { core.requests.markSent($0.id) }
-                core.parked = []
+                let parked = core.takeParked()
                 guard parked.isEmpty else { return (parked, nil) }
                 core.connectionStatus = .connected
                 core.server = server
@@ -157,34 +161,46 @@ extension Session {
                 return ([], core.epoch)
             }
             if parked.isEmpty { return epoch }
-            for (index, (id, request)) in parked.enumerated() where !send(request, id, epoch: nil) {
-                // The session has ended or the connection was lost again; the corresponding event will arrive on this
-                // same thread. Keep these requests, which may include credentials, ahead of any submitted since.
-                let followers = core.withLock { core in
-                    let later = core.parked
-                    core.parked = []
-                    defer { core.parked += later }
-                    return parked[index...].flatMap { requeue($0.request, $0.id, &core) }
-                }
-                failSharedWatches(followers)
-                return nil
-            }
+            guard send(parked) else { return nil }
         }
+    }
+
+    /// Sends the requests that were parked because of the backlog, followed by any that are submitted meanwhile.
+    @inline(never) private func resumeSending() {
+        while case let parked = core.withLock({ $0.takeParked() }), !parked.isEmpty, send(parked) {}
+    }
+
+    /// Sends requests in order, and returns whether the transport is still usable. Call this only on the thread that
+    /// delivers the transport's events.
+    private func send(_ parked: [(id: RequestID, request: Request)]) -> Bool {
+        for (index, (id, request)) in parked.enumerated() where !send(request, id, epoch: nil) {
+            // The session has ended or the connection was lost; the corresponding event will arrive on this same
+            // thread. Keep these requests, which may include credentials, ahead of any submitted since.
+            let followers = core.withLock { core in
+                let later = core.parked
+                core.parked = []
+                defer { core.parked += later }
+                return parked[index...].flatMap { requeue($0.request, $0.id, &core) }
+            }
+            failSharedWatches(followers)
+            return false
+        }
+        return true
     }
 
     /// Passes a request to the transport and returns whether the transport is still usable. If the transport rejects
     /// the request because the session has ended or the connection is lost, the request stays pending until the
     /// transport reports that event.
     ///
-    /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if that connection is
-    ///   still being opened. In that case, the caller must park a rejected request itself.
+    /// - Parameter epoch: The number of the connection that the request is intended for, or `nil` if the request was
+    ///   parked. In that case, the caller must park a rejected request itself.
     @discardableResult
     private func send(_ request: Request, _ id: RequestID, epoch: UInt64?) -> Bool {
         var epoch = epoch
         while let error = transport.submit(request, id) {
             let isLost = error.code == .connectionLost && !error.mayBeExecuted
             guard isLost || error.code == .sessionExpired || error.code == .closed else {
-                complete(id, .failure(error))
+                complete(id, .failure(error), isEvent: false)
                 return true
             }
             let (hasEnded, nextEpoch, followers) = core.withLock {
@@ -197,7 +213,7 @@ extension Session {
                 return (false, nil, requeue(request, id, &core))
             }
             failSharedWatches(followers)
-            if hasEnded { complete(id, .failure(error)) }
+            if hasEnded { complete(id, .failure(error), isEvent: false) }
             guard let nextEpoch else { return false }
             epoch = nextEpoch
         }
@@ -216,11 +232,23 @@ extension Session {
 
     /// Handles a response from the transport.
     package func complete(_ id: RequestID, _ result: Result<Reply, TransportError>) {
+        complete(id, result, isEvent: true)
+    }
+
+    /// - Parameter isEvent: Whether the transport is delivering the result, in order with its connection changes.
+    private func complete(_ id: RequestID, _ result: Result<Reply, TransportError>, isEvent: Bool) {
         let failure: ZooKeeperError.Code? = if case .failure(let error) = result { error.code } else { nil }
         let now = Uptime.now
         var completion: RequestTable.Completion?
         var followers: [WatchTable.ResponseHandler] = []
+        var resumesSending = false
+        defer { if resumesSending { resumeSending() } }
         let completed = core.withLock { core -> RequestTable.Details? in
+            defer {
+                resumesSending =
+                    core.requests.backlog.parksRequests && isEvent && failure != .connectionLost
+                    && core.connectionStatus == .connected && core.requests.backlog.beginResuming()
+            }
             guard let details = core.requests.remove(id, completion: &completion) else { return nil }
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {
@@ -258,7 +286,7 @@ extension Session {
             core.sweep = nil
             let overdue = core.requests.removeOverdue(at: start)
             let followers = overdue.flatMap { cancelWatch($0.details, &core) }
-            core.parked.removeAll { !core.requests.contains($0.id) }
+            core.purgeParked()
             // A sweep scans every request. If thousands of requests time out in quick succession, sweeping once for
             // each would starve the session's other work, so pause between sweeps.
             let pause = min((.now - start) * 9, .milliseconds(100))
@@ -272,9 +300,25 @@ extension Session {
     }
 }
 
+extension Session.Core {
+    /// Removes the parked requests, and returns those whose callers are still waiting, marked as sent. Call this until
+    /// it returns none.
+    fileprivate mutating func takeParked() -> [(id: RequestID, request: Request)] {
+        let waiting = parked.filter { requests.markSent($0.id) }
+        parked = []
+        if waiting.isEmpty { requests.backlog.finishResuming() }
+        return waiting
+    }
+
+    /// Discards the parked requests whose callers have stopped waiting.
+    fileprivate mutating func purgeParked() { parked.removeAll { [requests] in !requests.contains($0.id) } }
+}
+
 extension RequestTable.Details {
     init(_ request: Request, deadline: Uptime, isSent: Bool) {
-        self.init(deadline: deadline, isWrite: request.isWrite, isSent: isSent, watch: request.watch)
+        self.init(
+            deadline: deadline, isWrite: request.isWrite, isSent: isSent, size: request.bufferedSize,
+            watch: request.watch)
     }
 
     /// Converts a transport error to the failure that the request's caller receives.

@@ -1,0 +1,90 @@
+import Locking
+import TestSupport
+import Testing
+
+@testable import ZooKeeper
+
+/// The memory of requests whose callers have stopped waiting.
+@Suite(.lightweight) struct SessionBacklogTests {
+    private static let data = [UInt8](repeating: 1, count: 990_000)
+    private static let write = Request.set(.root, data: data, version: nil)
+    private let transport = RecordingTransport()
+    private let lost = TransportError(code: .connectionLost, mayBeExecuted: false)
+
+    private var laterOperations: [String] { transport.requests.withLock { $0.dropFirst(9).map(\.request.operation) } }
+
+    private func cancelWrite(in session: Session) async {
+        let task = Task { await session.perform(Self.write, deadline: .now + .seconds(900)) }
+        while session.core.withLock({ $0.requests.earliestDeadline == nil }) { await Task.yield() }
+        task.cancel()
+        _ = await task.value
+    }
+
+    /// Returns a session with nine abandoned writes in its transport, and two parked requests.
+    private func congestedSession() async throws -> Session {
+        let session = try Session.connected(over: transport)
+        for _ in 0..<12 { await cancelWrite(in: session) }
+        for request in [Request.sync(.root), .getACL(.root)] {
+            session.submit(request, deadline: .now + .seconds(900)) { _ in }
+        }
+        try #require(transport.ids.count == 9)
+        return session
+    }
+
+    @Test(arguments: 0..<3) func timedOutWritesAreNotSentAboveTheLimit(kind: Int) async throws {
+        let requests = [
+            Self.write, .create(.root, data: Self.data, mode: .persistent, acl: [.open]),
+            .commit([.set(.root, data: Self.data, version: nil)]),
+        ]
+        let session = try Session.connected(over: transport)
+        defer { session.end(.closed) }
+        for index in 0..<20 {
+            let result = await session.perform(requests[kind], deadline: .now)
+            let failure = #expect(throws: RequestFailure.self) { try result.get() }
+            #expect(failure?.code == .requestTimedOut && failure?.outcomeIsUnknown == (index < 9))
+        }
+        #expect(transport.ids.count == 9)
+        #expect(session.core.withLock { $0.parked.count } == 0)
+    }
+
+    @Test func writesWithWaitingCallersAreNotLimited() throws {
+        let session = try Session.connected(over: transport)
+        defer { session.end(.closed) }
+        for _ in 0..<20 { session.submit(Self.write, deadline: .now + .seconds(900)) { _ in } }
+        #expect(transport.ids.count == 20)
+    }
+
+    @Test func cancelledWritesDoNotStayParked() async throws {
+        let session = try Session.connected(over: transport, isConnected: false)
+        defer { session.end(.closed) }
+        for _ in 0..<20 { await cancelWrite(in: session) }
+        #expect(session.core.withLock { $0.parked.count } == 0)
+    }
+
+    @Test func responseResumesSendingInOrder() async throws {
+        let session = try await congestedSession()
+        defer { session.end(.closed) }
+        transport.beforeNextRequest.withLock {
+            $0 = { session.submit(.get(.root, watch: nil), deadline: .now + .seconds(900)) { _ in } }
+        }
+        session.complete(transport.ids[0], .success(.done))
+        session.submit(Self.write, deadline: .now + .seconds(900)) { _ in }
+        #expect(laterOperations == ["sync", "get ACL", "get", "set"])
+    }
+
+    @Test(arguments: [false, true]) func reconnectResumesSendingInOrder(isLostWhileResuming: Bool) async throws {
+        let session = try await congestedSession()
+        defer { session.end(.closed) }
+        if isLostWhileResuming {
+            transport.submitError.withLock { $0 = lost }
+            session.complete(transport.ids[0], .success(.done))
+            transport.submitError.withLock { $0 = nil }
+        }
+        for id in transport.ids { session.complete(id, .failure(lost)) }
+        session.connectionChanged(.disconnected)
+        #expect(laterOperations == [])
+        session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
+        for _ in 0..<2 { _ = await session.perform(Self.write, deadline: .now) }
+        #expect(laterOperations == ["sync", "get ACL", "set", "set"])
+    }
+}
