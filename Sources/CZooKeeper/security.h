@@ -208,6 +208,17 @@ struct czk_gss_settings {
     const struct czk_gss_setting *elements;
 };
 
+struct czk_keytab_entry {
+    int32_t magic;
+    void *principal;
+    uint32_t timestamp, version;
+    struct {
+        int32_t magic, type;
+        uint32_t length;
+        void *contents;
+    } key;
+};
+
 // Names, credentials and contexts are opaque pointers. The first argument of a GSSAPI function receives a minor status.
 #define CZK_GSS_ACQUIRE_PARAMETERS                                                                                         \
     (uint32_t *, void *, uint32_t, const struct czk_gss_oid_set *, int, const struct czk_gss_settings *, void **,          \
@@ -236,6 +247,14 @@ struct czk_gss_settings {
     X(int32_t, krb5_init_context, (void **))                                                                               \
     X(int32_t, krb5_cc_resolve, (void *, const char *, void **))                                                           \
     X(int32_t, krb5_cc_destroy, (void *, void *))                                                                          \
+    X(int32_t, krb5_kt_resolve, (void *, const char *, void **))                                                           \
+    X(int32_t, krb5_kt_close, (void *, void *))                                                                            \
+    X(int32_t, krb5_kt_start_seq_get, (void *, void *, void **))                                                           \
+    X(int32_t, krb5_kt_end_seq_get, (void *, void *, void **))                                                             \
+    X(int32_t, krb5_kt_next_entry, (void *, void *, struct czk_keytab_entry *, void **))                                   \
+    X(int32_t, krb5_free_keytab_entry_contents, (void *, struct czk_keytab_entry *))                                       \
+    X(int32_t, krb5_unparse_name, (void *, void *, char **))                                                               \
+    X(void, krb5_free_unparsed_name, (void *, char *))                                                                     \
     X(void, krb5_free_context, (void *))
 
 struct czk_gssapi {
@@ -269,14 +288,14 @@ static inline const struct czk_gss_oid *_Nonnull czk_gss_service_name(void) {
 
 enum { CZK_GSS_INITIATE = 1 };
 
-// Acquires a client's Kerberos credential. Without `cache`, it uses the default credential cache and ignores `keytab`.
+// Acquires a client's Kerberos credential. If `cache` or `keytab` is NULL, it uses the default one.
 static inline uint32_t czk_gss_acquire(uint32_t(*_Nonnull acquire) CZK_GSS_ACQUIRE_PARAMETERS, uint32_t *minor,
                                        void *name, const char *cache, const char *keytab, void **credential) {
     const struct czk_gss_setting elements[] = {{"ccache", cache}, {"client_keytab", keytab}};
-    const struct czk_gss_settings settings = {keytab ? 2 : 1, elements};
+    const struct czk_gss_settings settings = {!!cache + !!keytab, elements + !cache};
     const struct czk_gss_oid_set mechanisms = {1, czk_gss_kerberos()};
-    return acquire(minor, name, UINT32_MAX, &mechanisms, CZK_GSS_INITIATE, cache ? &settings : NULL, credential, NULL,
-                   NULL);
+    return acquire(minor, name, UINT32_MAX, &mechanisms, CZK_GSS_INITIATE, settings.count ? &settings : NULL,
+                   credential, NULL, NULL);
 }
 
 // Replaces the contents of `cache` with the tickets of a credential.

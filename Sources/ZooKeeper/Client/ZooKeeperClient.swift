@@ -32,7 +32,12 @@ public final class ZooKeeperClient: Sendable {
         _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
     ) throws(ZooKeeperError) {
         self.configuration = configuration
-        keeper = SessionKeeper(configuration, try configuration.validatedConnectString(), makeTransport: makeTransport)
+        var scoped = configuration
+        scoped.sasl?.scope = SASLScope(logger: configuration.logger)
+        keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), makeTransport: makeTransport)
+        scoped.sasl?.scope?.hosts.withLock { [keeper] in
+            $0 = { [weak keeper] in keeper?.broadcast.state == .closed ? nil : keeper?.servers.servers.map(\.host) }
+        }
     }
 
     deinit {

@@ -20,6 +20,8 @@ public struct SASL: Hashable, Sendable {
     }
 
     let mechanism: Mechanism
+    /// Set only in the copy of the settings that a client passes to its transports.
+    var scope: SASLScope?
 
     /// Authenticates with a user name and password from the servers' JAAS configuration.
     ///

@@ -27,11 +27,97 @@ struct SecureKerberosTests {
                     try await SecureKerberosTests.expectSessionKeepsItsPrincipal(kdc, configuration)
                     try await SecureKerberosTests.expectFixedServerPrincipal(kdc, configuration)
                     try await SecureKerberosTests.expectSessionSurvivesANewServerKey(kdc, configuration)
+                    try await SecureKerberosTests.expectValidTicketsNeedNoKDC(kdc, configuration, usesKeytab: true)
+                    try await SecureKerberosTests.expectValidTicketsNeedNoKDC(kdc, configuration, usesKeytab: false)
+                    try await SecureKerberosTests.expectBackgroundRenewal(kdc, configuration)
                     try SecureKerberosTests.expectNoLeak(kdc)
                     await SecureKerberosTests.expectMissingTicketFails(kdc, configuration)
                     try await SecureKerberosTests.expectSilentKDCDelaysOnlyItsSession(kdc, configuration)
                 }
             }
+        }
+    }
+
+    @Test func exitDuringRequestsToTheKDCDoesNotAbort() async throws {
+        try await TestKDC.with { kdc in
+            await #expect(processExitsWith: .success) { [directory = kdc.directory as String] in
+                TestKDC(directory: directory).logIn(as: "alice")
+                // Streams are flushed after the libraries' destructors, so a full pipe prolongs the critical instant.
+                var ends: [Int32] = [-1, -1]
+                try #require(pipe(&ends) == 0 && fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0)
+                while write(ends[1], "x", 1) == 1 {}
+                try #require(fcntl(ends[1], F_SETFL, 0) == 0)
+                fputs("x", fdopen(ends[1], "w"))
+                let hasTicket = Promise<Bool>()
+                DetachedThread.start("login") {
+                    while true {
+                        hasTicket.resolve(
+                            (try? SASLAuthenticator(.kerberos()).makeExchange(host: "localhost").start()) != nil)
+                    }
+                }
+                try #require(await hasTicket.value())
+                TimerThread.shared.schedule(at: .now + .milliseconds(400)) { _exit(0) }
+                exit(0)
+            }
+        }
+    }
+
+    private static func kadmin(_ command: String, _ kdc: TestKDC) async throws {
+        let script = "cd '\(kdc.directory)' && KRB5_KDC_PROFILE=krb5.conf /usr/sbin/kadmin.local \(command)"
+        let result = try await Subprocess.run(.name("sh"), arguments: ["-c", script], output: .discarded)
+        try #require(result.terminationStatus.isSuccess)
+    }
+
+    /// Starts an exchange as another session of the client would.
+    private static func tickets(ofNewSessionOf client: ZooKeeperClient, host: String = "localhost") throws
+        -> KerberosTickets
+    {
+        let authenticator = try SASLAuthenticator(#require(client.keeper.configuration.sasl))
+        _ = try authenticator.makeExchange(host: host).start()
+        guard case .kerberos(let login) = authenticator else { throw CancellationError() }
+        return try #require(login.tickets)
+    }
+
+    private static func expectValidTicketsNeedNoKDC(
+        _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration, usesKeytab: Bool
+    ) async throws {
+        let (reservation, unused) = (try PortReservation.any(), try PortReservation.any())
+        let listener = try #require(reservation.listen(backlog: 16))
+        defer { _ = withExtendedLifetime((reservation, unused)) { close(listener) } }
+        try kdc.writeConfiguration(named: "silent.conf", port: reservation.port)
+        kdc.logIn(as: "alice")
+        // Left to itself, the library tries to refresh a ticket at each use during its last 30 seconds.
+        try await kadmin("modprinc -maxlife 29s alice", kdc)
+        try await kadmin("addprinc -randkey zookeeper/127.0.0.1", kdc)
+        if !usesKeytab { unsetenv("KRB5_CLIENT_KTNAME") }
+        try await kinit("alice", kdc)
+        let servers = configuration.servers + ",127.0.0.1:\(unused.port)"
+        try await ZooKeeperClient.with(configuration.with(servers: servers)) { alice in
+            let (shared, other) = (
+                try tickets(ofNewSessionOf: alice), KerberosTarget(.service("zookeeper"), host: "127.0.0.1")
+            )
+            try await Secure.eventually { shared.cache(for: other) != nil }
+            // This removes the service tickets from the default cache.
+            try await kinit("alice", kdc)
+            setenv("KRB5_CONFIG", "\(kdc.directory)/silent.conf", 1)
+            try await within(.seconds(10)) { try await expectReconnectAsAlice(alice) }
+            #expect(try tickets(ofNewSessionOf: alice, host: "127.0.0.1") === shared)
+        }
+        kdc.logIn(as: "alice")
+        try await kadmin("delprinc -force zookeeper/127.0.0.1", kdc)
+    }
+
+    private static func expectBackgroundRenewal(_ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration)
+        async throws
+    {
+        kdc.logIn(as: "alice")
+        try await kadmin("modprinc -maxlife 6s alice", kdc)
+        try await ZooKeeperClient.with(configuration) { alice in
+            let shared = try tickets(ofNewSessionOf: alice)
+            let first = shared.newestCache
+            try await Secure.eventually { (shared.newestCache ?? first) !== first }
+            try await kadmin("modprinc -maxlife 1d alice", kdc)
+            try await expectReconnectAsAlice(alice)
         }
     }
 
@@ -72,6 +158,7 @@ struct SecureKerberosTests {
         try await ZooKeeperClient.with(configuration) { alice in
             try await kinit("bob", kdc)
             try await expectReconnectAsAlice(alice)
+            #expect(try tickets(ofNewSessionOf: alice).principal == "bob@SHOP.TEST")
         }
         try await ZooKeeperClient.with(configuration) { bob in
             await expect(.notAuthorized) { try await bob.get("/for-alice") }
@@ -85,12 +172,7 @@ struct SecureKerberosTests {
     {
         kdc.logIn(as: "alice")
         try await ZooKeeperClient.with(configuration) { alice in
-            let script = """
-                cd '\(kdc.directory)' && export KRB5_KDC_PROFILE="$KRB5_CONFIG" &&
-                    /usr/sbin/kadmin.local ktadd -k new.keytab zookeeper/localhost && mv new.keytab zookeeper.keytab
-                """
-            let result = try await Subprocess.run(.name("sh"), arguments: ["-c", script], output: .discarded)
-            try #require(result.terminationStatus.isSuccess)
+            try await kadmin("ktadd -k new.keytab zookeeper/localhost && mv new.keytab zookeeper.keytab", kdc)
             try await expectReconnectAsAlice(alice)
         }
     }

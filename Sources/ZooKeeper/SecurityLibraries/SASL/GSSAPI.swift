@@ -22,7 +22,7 @@ extension GSSAPI {
 
         deinit {
             var minor: UInt32 = 0
-            if pointer != nil { _ = release(&minor, &pointer) }
+            if pointer != nil { KerberosExitGate.cleanUp { _ = release(&minor, &pointer) } }
         }
     }
 
@@ -44,11 +44,11 @@ extension GSSAPI {
     @discardableResult
     func check(_ call: (UnsafeMutablePointer<UInt32>) -> UInt32) throws(KerberosError) -> Bool {
         var minor: UInt32 = 0
-        let major = call(&minor)
+        let major = KerberosExitGate.call { call(&minor) }
         guard major >> 16 != 0 else { return major & 1 != 0 }
         var (ignored, position, text): (UInt32, UInt32, czk_gss_buffer) = (0, 0, czk_gss_buffer())
         let (status, type): (UInt32, Int32) = minor == 0 ? (major, 1) : (minor, 2)
-        _ = self.gss_display_status(&ignored, status, type, nil, &position, &text)
+        _ = KerberosExitGate.call { self.gss_display_status(&ignored, status, type, nil, &position, &text) }
         throw KerberosError(reason: String(decoding: take(&text), as: UTF8.self).sanitized, minorStatus: minor)
     }
 

@@ -1,99 +1,83 @@
 #if canImport(Glibc)
-internal import CZooKeeperSupport
-import Glibc
 import Locking
 
 /// The Kerberos identity of one session. It never changes, because the session's ACLs would otherwise lock it out.
 ///
-/// The login has a credential cache of its own, in memory. With a keytab, it uses only that cache, because the library
-/// would prefer any ticket in the default one. Without a keytab, the cache keeps a copy of the tickets, in case `kinit`
-/// replaces them with those of another principal.
+/// A new session shares the tickets of the client's earlier ones, unless the keytab or the default cache now has another
+/// principal.
 final class KerberosLogin: Sendable {
-    let library: GSSAPI
-    private let keytab = getenv("KRB5_CLIENT_KTNAME").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
-    private let cache = "MEMORY:zookeeper-\(UInt64.random(in: 0 ... .max))"
-    /// The principal of the first ticket that was obtained.
-    private let principal = Locked<String?>(nil)
-    private let isFilled = Locked(false)
-
-    init(_ library: GSSAPI) { self.library = library }
-
-    deinit { destroyCache() }
-
-    /// Whether an exchange has obtained tickets since they were last discarded.
-    var hasTickets: Bool { isFilled.withLock { $0 } }
-
-    /// Discards the tickets and returns `true` if there is a keytab with which to obtain new ones.
-    func discardRenewableTickets() -> Bool {
-        guard keytab != nil else { return false }
-        destroyCache()
-        isFilled.withLock { $0 = false }
-        return true
+    /// The client's most recent tickets, and the source's default principal when they were first obtained.
+    private final class Latest: Sendable {
+        let value = Locked<(tickets: KerberosTickets, defaultPrincipal: String)?>(nil)
     }
 
-    private func destroyCache() {
-        var (context, handle): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)
-        guard library.krb5_init_context(&context) == 0 else { return }
-        if library.krb5_cc_resolve(context, cache, &handle) == 0 { _ = library.krb5_cc_destroy(context, handle) }
-        library.krb5_free_context(context)
+    let server: SASL.KerberosServer
+    private let source: KerberosSource
+    private let scope: SASLScope
+    private let latest: Latest
+    private let adopted = Locked<KerberosTickets?>(nil)
+
+    init(_ library: GSSAPI, server: SASL.KerberosServer, scope: SASLScope) {
+        (source, self.server, self.scope) = (KerberosSource(library: library), server, scope)
+        latest = scope.attachments.value(of: Latest.self) { Latest() }
     }
+
+    /// The session's tickets, or `nil` until it has had one.
+    var tickets: KerberosTickets? { adopted.withLock { $0 } }
 
     /// Describes where the tickets come from, and how to obtain one.
     var remedy: String {
-        if let keytab {
+        if let keytab = source.keytab {
             return "check that KRB5_CLIENT_KTNAME (\(keytab.sanitized)) is a readable keytab with a current key"
         }
-        return principal.withLock { $0 }.map { "run kinit for \($0.sanitized), which is this session's principal" }
+        return tickets.map { "run kinit for \($0.principal.sanitized), which is this session's principal" }
             ?? "run kinit or set KRB5_CLIENT_KTNAME to a keytab"
     }
 
-    /// Returns a credential for the session's principal. This call can block until the KDC has responded.
-    func credential() throws(KerberosError) -> GSSAPI.Handle {
-        let known = principal.withLock { $0 }
+    /// Returns a context that uses an unexpired ticket, if the client has one. This call does not contact the KDC.
+    func contextWithExistingTicket(for target: KerberosTarget) -> KerberosContext? {
+        if tickets == nil, let (shared, principal) = latest.value.withLock({ $0 }), shared.newestCache != nil,
+            shared.source.keytab == source.keytab, source.defaultPrincipal() == principal
+        {
+            adopted.withLock { $0 = $0 ?? shared }
+        }
+        guard let cache = tickets?.cache(for: target) else { return nil }
+        return try? KerberosContext(source.library, source.existingCredential(in: cache), target)
+    }
+
+    /// Returns a context that uses a ticket from the source. This call can block until the KDC has responded.
+    func contextWithNewTicket(for target: KerberosTarget) throws(KerberosError) -> KerberosContext {
+        let (cache, defaultPrincipal) = (KerberosCache(source.library), source.defaultPrincipal())
+        let credential: GSSAPI.Handle
         do {
-            return try acquire(known, cache: keytab == nil ? nil : cache)
+            credential = try source.credential(for: tickets?.principal, cache: cache)
         } catch {
-            guard keytab == nil, let known, let copy = try? acquire(known, cache: cache) else { throw error }
-            return copy
+            // The source no longer has this principal, but an earlier ticket-granting ticket may still be valid.
+            guard let earlier = tickets?.newestCache else { throw error }
+            let context = try KerberosContext(source.library, source.existingCredential(in: earlier), target)
+            tickets?.record(earlier, for: target, expiry: context.expiry)
+            return context
         }
+        let context = try KerberosContext(source.library, credential, target)
+        // The principal is known only now, because the library chooses among several caches by the server's name.
+        let tickets = try adopt(source.principal(of: credential), defaultPrincipal: defaultPrincipal)
+        if (try? source.save(credential, in: cache)) != nil {
+            tickets.record(cache, for: target, expiry: context.expiry)
+        }
+        return context
     }
 
-    /// Makes the principal of a credential the session's own. Call this after the credential has been used, because the
-    /// library chooses among several caches by the server's name.
-    func adopt(_ credential: GSSAPI.Handle) throws(KerberosError) {
-        let found = try name(of: credential)
-        let first = principal.withLock { principal in
-            principal = principal ?? found
-            return principal
+    private func adopt(_ principal: String, defaultPrincipal: String?) throws(KerberosError) -> KerberosTickets {
+        let (tickets, isNew) = adopted.withLock { adopted in
+            let tickets = adopted ?? KerberosTickets(source, principal: principal, server: server, scope: scope)
+            defer { adopted = tickets }
+            return (tickets, adopted == nil)
         }
-        guard first == found else {
-            throw KerberosError(reason: "the credential cache has changed to \(found.sanitized)")
+        guard tickets.principal == principal else {
+            throw KerberosError(reason: "the credential cache has changed to \(principal.sanitized)")
         }
-        isFilled.withLock { $0 = true }
-        guard keytab == nil else { return }
-        // Without the copy, only a reconnect after another principal's `kinit` fails.
-        _ = try? library.check { czk_gss_store(library.gss_store_cred_into, $0, credential.pointer, cache) }
-    }
-
-    /// - Parameter cache: The credential cache, or `nil` for the default one.
-    private func acquire(_ principal: String?, cache: String?) throws(KerberosError) -> GSSAPI.Handle {
-        let name = principal == nil ? nil : try library.importName(principal ?? "")
-        let credential = GSSAPI.Handle { [library] in library.gss_release_cred(&$0, &$1) }
-        defer { withExtendedLifetime(name) {} }
-        try library.check {
-            czk_gss_acquire(library.gss_acquire_cred_from, $0, name?.pointer, cache, keytab, &credential.pointer)
-        }
-        return credential
-    }
-
-    private func name(of credential: GSSAPI.Handle) throws(KerberosError) -> String {
-        let name = library.makeName()
-        defer { withExtendedLifetime((name, credential)) {} }
-        try library.check { library.gss_inquire_cred($0, credential.pointer, &name.pointer, nil, nil, nil) }
-        let text = try library.transform([]) { minor, _, text in
-            library.gss_display_name(minor, name.pointer, text, nil)
-        }
-        return String(decoding: text.output, as: UTF8.self)
+        if isNew { latest.value.withLock { $0 = (tickets, defaultPrincipal ?? principal) } }
+        return tickets
     }
 }
 #endif

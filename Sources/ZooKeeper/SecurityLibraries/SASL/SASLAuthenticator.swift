@@ -2,13 +2,14 @@
 /// Creates the SASL exchanges of one session.
 enum SASLAuthenticator: Sendable {
     case digestMD5(user: String, password: String, CyrusSASL)
-    case kerberos(SASL.KerberosServer, KerberosLogin)
+    case kerberos(KerberosLogin)
 
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
     init(_ settings: SASL) throws(ZooKeeperError) {
         switch settings.mechanism {
         case .digestMD5(let user, let password): self = .digestMD5(user: user, password: password, try .shared())
-        case .kerberos(let server): self = .kerberos(server, KerberosLogin(try .shared()))
+        case .kerberos(let server):
+            self = .kerberos(KerberosLogin(try .shared(), server: server, scope: settings.scope ?? SASLScope()))
         }
     }
 
@@ -16,7 +17,7 @@ enum SASLAuthenticator: Sendable {
         switch self {
         case .digestMD5(let user, let password, let library):
             try DigestExchange(user: user, password: password, library: library)
-        case .kerberos(let server, let login): KerberosExchange(with: server, host: host, login: login)
+        case .kerberos(let login): KerberosExchange(host: host, login: login)
         }
     }
 }

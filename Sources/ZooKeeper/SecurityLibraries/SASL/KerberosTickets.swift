@@ -1,0 +1,103 @@
+#if canImport(Glibc)
+import Locking
+import Logging
+
+/// One principal's tickets for the servers of one client, which are obtained and renewed in the background.
+///
+/// A renewal fills a new cache, and replaces a server's ticket only once it has the next one. A handshake therefore
+/// never waits for a renewal, and a failed renewal loses nothing.
+final class KerberosTickets: Sendable {
+    private struct Entry {
+        var cache: KerberosCache?
+        var schedule = TicketSchedule()
+    }
+
+    /// The delay before the other servers' tickets are requested, which spares the KDC the requests of brief processes.
+    private static let firstDelay = Duration.seconds(1)
+    /// How soon a server that is added to the client's list gets its ticket.
+    private static let checkInterval = Duration.seconds(5)
+
+    let source: KerberosSource
+    let principal: String
+    private let server: SASL.KerberosServer
+    private let entries = Locked<[KerberosTarget: Entry]>([:])
+
+    /// Starts the renewals, which end when this object is released or the client is closed.
+    init(_ source: KerberosSource, principal: String, server: SASL.KerberosServer, scope: SASLScope) {
+        (self.source, self.principal, self.server) = (source, principal, server)
+        scheduleCheck(at: .now + Self.firstDelay, scope)
+    }
+
+    /// Returns the cache that has an unexpired ticket for `target`.
+    func cache(for target: KerberosTarget) -> KerberosCache? {
+        entries.withLock { $0[target].flatMap { $0.schedule.expiry > .now ? $0.cache : nil } }
+    }
+
+    /// The cache whose ticket expires last, or `nil` if all have expired.
+    var newestCache: KerberosCache? {
+        entries.withLock { $0.max { $0.value.schedule.expiry < $1.value.schedule.expiry }?.key }.flatMap(cache)
+    }
+
+    func record(_ cache: KerberosCache, for target: KerberosTarget, expiry: Uptime) {
+        update(target) {
+            $0.cache = cache
+            $0.schedule.recordTicket(expiringAt: expiry, now: .now)
+        }
+    }
+
+    func discardTicket(for target: KerberosTarget) { update(target) { $0.schedule.recordRejection(now: .now) } }
+
+    /// Returns the previous entry, so that its cache is destroyed outside the lock.
+    @discardableResult private func update(_ target: KerberosTarget, _ change: @Sendable (inout Entry) -> Void) -> Entry
+    {
+        entries.withLock { entries in
+            defer { change(&entries[target, default: Entry()]) }
+            return entries[target] ?? Entry()
+        }
+    }
+
+    // MARK: Renewal
+
+    private func scheduleCheck(at time: Uptime, _ scope: SASLScope) {
+        TimerThread.shared.schedule(at: time.instant) { [weak self, weak scope] in
+            if let scope { self?.check(scope) }
+        }
+    }
+
+    private func check(_ scope: SASLScope) {
+        guard let hosts = scope.hosts.withLock({ $0 })() else { return }
+        let (targets, now) = (Set(hosts.map { KerberosTarget(server, host: $0) }), Uptime.now)
+        let times = entries.withLock { entries in targets.map { entries[$0]?.schedule.nextRequest ?? now } }
+        let due = zip(targets, times).filter { $1 <= now }.map(\.0)
+        guard !due.isEmpty else { return scheduleCheck(at: times.reduce(now + Self.checkInterval, min), scope) }
+        DetachedThread.start("zk-kerberos") { [self] in
+            renew(due, scope.logger)
+            _ = entries.withLock { entries in
+                defer { entries = entries.filter { targets.contains($0.key) || $0.value.schedule.expiry > now } }
+                return entries
+            }
+            scheduleCheck(at: .now, scope)
+        }
+    }
+
+    private func renew(_ targets: [KerberosTarget], _ logger: Logger?) {
+        let shared = KerberosCache(source.library)
+        let login = Result { () throws(KerberosError) in try source.credential(for: principal, cache: shared) }
+        for target in targets {
+            do throws(KerberosError) {
+                let credential = try login.get()
+                let context = try KerberosContext(source.library, credential, target)
+                // Saving replaces the contents of a cache, so it must not be one that a handshake may be reading.
+                let cache = source.keytab == nil ? KerberosCache(source.library) : shared
+                try source.save(credential, in: cache)
+                record(cache, for: target, expiry: context.expiry)
+            } catch {
+                guard update(target, { $0.schedule.recordFailure(now: .now) }).schedule.failures == 0 else { continue }
+                logger?.report(
+                    .warning, "cannot obtain a new Kerberos ticket for a server; retrying in the background",
+                    metadata: ["zookeeper.server": "\(target.name)", "zookeeper.error": "\(error.reason)"])
+            }
+        }
+    }
+}
+#endif
