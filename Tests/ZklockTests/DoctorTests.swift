@@ -10,6 +10,15 @@ import Testing
             ])
     }
 
+    @Test(arguments: ["[2001:db8::1]:2181", "192.0.2.1:2181"]) func silentAddressIsNamedInAWarning(address: String)
+        throws
+    {
+        let text = try #require(AddressCheck.finding(server: "zk1:2181", silent: [address])).text
+        #expect(text.hasPrefix("hmm  zk1:2181 is reachable, but not at \(address)"))
+        #expect(text.contains("IPv6") == address.hasPrefix("["))
+        #expect(AddressCheck.finding(server: "zk1:2181", silent: []) == nil)
+    }
+
     @Test func fourLetterResponseIsParsed() {
         let response = ServerResponse(
             "Zookeeper version: 3.9.3-c26634f34490bb0ea7a09cc51e05ede3b4e320ee, built on 2024\nMode: follower\nmaxClientCnxns=60\n"

@@ -10,8 +10,8 @@ package enum ServerQuery {
         package var text: String { String(decoding: bytes, as: UTF8.self) }
     }
 
-    /// Sends `request` and reads until the server closes the connection or has sent `limit` bytes. Tries each of the
-    /// host's addresses in turn. This call blocks.
+    /// Sends `request` and reads until the server closes the connection or has sent `limit` bytes. Tries the
+    /// host's addresses in the order in which they accept a connection. This call blocks.
     ///
     /// - Throws: ``ZooKeeperError/Code/hostNotFound``, ``ZooKeeperError/Code/libraryMissing``,
     ///   ``ZooKeeperError/Code/tlsFailed``, or ``ZooKeeperError/Code/connectionLost`` for any other failure.
@@ -24,30 +24,55 @@ package enum ServerQuery {
         if let failure = lookup.failure {
             throw ZooKeeperError(.hostNotFound, operation: "connect", detail: "\(host): \(failure)")
         }
-        var failures: [ConnectionFailure] = []
-        for address in lookup.addresses {
+        return try send(request, to: lookup.addresses, limit: limit, deadline: deadline) {
+            () throws(ConnectionFailure) in
+            guard let connector else { return nil }
+            return try TLSEngine(connector, host: host)
+        }
+    }
+
+    static func send(
+        _ request: [UInt8], to addresses: [String], limit: Int, deadline: Uptime,
+        makeEngine: () throws(ConnectionFailure) -> TLSEngine?
+    ) throws(ZooKeeperError) -> Response {
+        var race = BlockingRace(addresses)
+        while let (address, socket) = race.next(until: deadline) {
             do throws(ConnectionFailure) {
-                var engine: TLSEngine?
-                if let connector { engine = try TLSEngine(connector, host: host) }
-                return try exchange(request, with: address, tls: engine, limit: limit, deadline: deadline)
+                return try exchange(request, over: socket, tls: makeEngine(), limit: limit, deadline: deadline)
             } catch {
-                failures.append(error)
-                failures[failures.count - 1].server = HostResolver.display(address)
+                race.record(error, at: address)
             }
         }
-        let code = failures.compactMap(\.code).first ?? .connectionLost
-        throw ZooKeeperError(code, operation: "connect", detail: failures.summary)
+        for (address, _) in race.pending { race.record(.timedOut, at: address) }
+        let code = race.failures.compactMap(\.code).first ?? .connectionLost
+        let detail = race.failures.isEmpty ? "the DNS lookup took too long" : race.failures.summary
+        throw ZooKeeperError(code, operation: "connect", detail: detail)
+    }
+
+    /// Returns the host's addresses that neither accept nor refuse a connection, provided that another one accepts it.
+    /// This call blocks.
+    package static func silentAddresses(ofHost host: String, port: UInt16, timeout: Duration) -> [String] {
+        silentAddresses(among: HostResolver.resolve(.init(host: host, port: port)).addresses, timeout: timeout)
+    }
+
+    static func silentAddresses(among addresses: [String], timeout: Duration) -> [String] {
+        guard addresses.count > 1 else { return [] }
+        var (race, isReachable) = (BlockingRace(addresses, delay: .zero), false)
+        let deadline = Uptime.now + timeout
+        while race.next(until: deadline) != nil { isReachable = true }
+        return isReachable ? race.pending.map { HostResolver.display($0.address) } : []
     }
 
     /// Implements ``PortProbe/firstBytes`` without OpenSSL.
     static func firstBytes(from address: String, after request: [UInt8]) -> [UInt8]? {
-        try? exchange(request, with: address, tls: nil, limit: 2, deadline: .now + .seconds(1)).bytes
+        guard let socket = try? StreamSocket(connectingTo: address) else { return nil }
+        return try? exchange(request, over: socket, tls: nil, limit: 2, deadline: .now + .seconds(1)).bytes
     }
 
     private static func exchange(
-        _ request: [UInt8], with address: String, tls: TLSEngine?, limit: Int, deadline: Uptime
+        _ request: [UInt8], over socket: StreamSocket, tls: TLSEngine?, limit: Int, deadline: Uptime
     ) throws(ConnectionFailure) -> Response {
-        let channel = ServerChannel(try StreamSocket(connectingTo: address), tls: tls)
+        let channel = ServerChannel(socket, tls: tls)
         defer { channel.close() }
         var server = BlockingChannel(channel: channel, deadline: deadline)
         try server.connect()

@@ -115,6 +115,7 @@ struct DoctorCommand: AsyncParsableCommand {
         var timings: [ServerTiming] = []
         var certificates = CertificateCheck()
         let servers = ServerProbe.servers(in: connection.connectString, tls: tls)
+        for finding in await AddressCheck.findings(for: servers) { findings.add(finding) }
         for server in servers {
             guard let status = await status(of: server, &findings) else { continue }
             let expiries = certificates.findings(
