@@ -62,7 +62,7 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
                 try await client.changeStripes(of: path.string, to: stripes, timeout: timeout)
             }
         } catch {
-            await client.close()
+            await close(client, waitingAtMost: .seconds(1))
             guard error.isTimeout else { throw error }
             if mustNotWait {
                 throw LockError.wouldDeadlock(
@@ -73,6 +73,15 @@ struct ChangeCommand: AsyncParsableCommand, CleansUp {
             Zklock.printMessage("\(error)")
             throw ExitCode(ExitStatus.notObtained.rawValue)
         }
+        await close(client, waitingAtMost: Release.timeout(client))
+    }
+
+    /// Closes the client once the change's znodes are deleted, and reports if they remain.
+    private func close(_ client: ZooKeeperClient, waitingAtMost limit: Duration) async {
+        await client.waitForContendersToLeave(atMost: limit)
+        // A signal ends that wait immediately, but a working server still needs a moment.
+        if Task.isCancelled { await Task { await client.waitForContendersToLeave(atMost: .seconds(1)) }.value }
+        if client.hasContenders { Zklock.printMessage(Release.failure(at: path, wasHeld: false, client)) }
         await client.close()
     }
 }

@@ -34,8 +34,9 @@ extension LockedRun {
     /// Handles a signal during the `--hold-for` period. The signal ends that period, but zklock still exits with the
     /// command's status, because the command did not fail. The exception is SIGINT, with which the user means to
     /// interrupt the whole script.
-    func handleSignalAfterExit(_ number: Int32) -> RunOutcome? {
+    mutating func handleSignalAfterExit(_ number: Int32) -> RunOutcome? {
         if Self.nonFatalSignals.contains(number) { return nil }
+        interruption = number
         return number == SIGINT ? RunOutcome(signal: number) : pendingOutcome
     }
 
@@ -51,20 +52,22 @@ extension LockedRun {
         scheduleTick()
     }
 
-    /// Releases the lock, closes the session and shuts down the guardian, with a short time limit.
-    mutating func cleanUp() async {
+    /// Releases the lock, closes the session and shuts down the guardian.
+    ///
+    /// - Returns: `ending`, unless SIGINT has interrupted the release.
+    mutating func cleanUp(_ ending: RunOutcome) async -> RunOutcome {
+        var ending = ending
         guardian.stopDeadlineUpdates()
         guardian.shutDown()
         waiter?.cancel()
         queueObserver?.cancel()
         reporter.clear()
         if let client {
+            let deadline = ContinuousClock.now + (hasTimedOut ? Self.shortCleanupTimeout : Self.cleanupTimeout)
+            ending = await release(client, ending, earlyDeadline: deadline)
             let finished = Promise<Void>()
-            TimerThread.shared.schedule(at: .now + (hasTimedOut ? Self.shortCleanupTimeout : Self.cleanupTimeout)) {
-                finished.resolve(())
-            }
-            Task { [lease] in
-                await lease?.release()
+            TimerThread.shared.schedule(at: max(deadline, .now + Self.shortCleanupTimeout)) { finished.resolve(()) }
+            Task {
                 await client.close()
                 finished.resolve(())
             }
@@ -74,5 +77,42 @@ extension LockedRun {
         // Reap the guardian here, because PID 1 in a container may not reap orphans.
         await guardian.waitForExit()
         await reporter.flush(within: Self.finalFlushTimeout)
+        return ending
+    }
+
+    /// Waits until the run's znodes are deleted, and reports if they remain.
+    ///
+    /// - Parameter earlyDeadline: When to stop waiting if zklock does not hold the lock, or has received a signal.
+    private mutating func release(
+        _ client: ZooKeeperClient, _ ending: RunOutcome, earlyDeadline: ContinuousClock.Instant
+    ) async -> RunOutcome {
+        func endEarly() {
+            TimerThread.shared.schedule(at: earlyDeadline) { [continuation] in continuation.yield(.releaseEnded) }
+        }
+        let isHeld = lease?.isHeld == true && (stopReason == nil || hasReachedMaxHold)
+        if !isHeld || interruption != nil || isInterruptedAtTerminal { endEarly() }
+        if case .interrupted = ending { endEarly() }
+        var endingOnFailure = ending
+        Task { [lease, continuation] in
+            await lease?.release()
+            await client.waitForContendersToLeave(atMost: Release.timeout(client))
+            continuation.yield(.releaseEnded)
+        }
+        waiting: for await event in events {
+            switch event {
+            case .releaseEnded: break waiting
+            // The grant arrived just as the wait ended.
+            case .acquired(let lease): Task { await lease.release() }
+            case .signal(let number) where Self.nonFatalSignals.contains(number): _ = await signalWithoutCommand(number)
+            case .signal(let number):
+                if number == SIGINT, case .exit = ending { endingOnFailure = RunOutcome(signal: number) }
+                endEarly()
+            default: break
+            }
+        }
+        // After a timeout, a working server may just be slower than the limit, and will still process the requests.
+        guard client.hasContenders, lease != nil || !hasTimedOut || client.state != .connected else { return ending }
+        reporter.error(Release.failure(at: plan.path, wasHeld: lease != nil, client))
+        return endingOnFailure
     }
 }

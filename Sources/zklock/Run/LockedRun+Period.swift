@@ -72,6 +72,7 @@ extension LockedRun {
             case .signal(let number):
                 // Exiting immediately would make the next invocation repeat work that has just been completed.
                 isInterrupted = isInterrupted || number == SIGINT
+                interruption = interruption ?? number
                 limitWaitForRecord()
             case .attemptFinished(let error):
                 if let error {

@@ -38,6 +38,8 @@ struct LockedRun {
         case attemptBegan(Result<JobAttempt, any Error>, Lease)
         /// The outcome of the attempt was recorded, unless there is an error.
         case attemptFinished(LockError?)
+        /// The run's znodes have been deleted, or the time for that has passed.
+        case releaseEnded
     }
 
     let plan: RunPlan
@@ -116,8 +118,7 @@ struct LockedRun {
             }
         }
         if let attempt { ending = await finish(attempt, ending) }
-        await cleanUp()
-        return ending
+        return await cleanUp(ending)
     }
 
     /// - Returns: The outcome if the run has finished, or `nil` to continue.
@@ -152,7 +153,7 @@ struct LockedRun {
         case .maxHoldElapsed: handleMaxHold()
         case .periodSkipped(let skip): return skipPeriod(skip)
         case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
-        case .attemptFinished: break
+        case .attemptFinished, .releaseEnded: break
         }
         return nil
     }
