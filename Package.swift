@@ -290,7 +290,9 @@ if !isPortable && includesAllTests {
         // Fault-injection tests with real servers.
         .testTarget(
             name: "FaultTests",
-            dependencies: ["TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit"],
+            dependencies: [
+                "Locking", "TestSupport", "ZooKeeper", "ZooKeeperLocks", "ZooKeeperTestKit", "ZooKeeperFaultKit",
+            ],
             swiftSettings: baseSettings
         ),
         // Tests against processes that use other ZooKeeper libraries.

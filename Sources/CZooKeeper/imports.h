@@ -35,27 +35,41 @@ static inline const void *czk_dynamic_address(const struct link_map *map, int ta
     return (const void *)(value == 0 || value >= map->l_addr ? value : map->l_addr + value);
 }
 
-// Makes `library`, a result of `dlopen`, call `replacement` instead of the function `name`. No other code is affected.
-// Returns false if the library does not call that function through its procedure linkage table.
-static inline bool czk_redirect(void *library, const char *name, const void *replacement) {
-    const struct link_map *map = library;
-    if (sizeof(void *) != 8 || map->l_addr == 0 || czk_dynamic_value(map, DT_PLTREL) != DT_RELA) return false;
-    const ElfW(Rela) *slots = czk_dynamic_address(map, DT_JMPREL);
+// Overwrites each slot that one table of relocations binds to the function `name`. Returns their number, or -1 after a
+// failure. `ElfW(Rela)` starts with the same fields as `ElfW(Rel)`, so only `entry_size` distinguishes the two.
+static inline int czk_redirect_slots(
+    const struct link_map *map, int table_tag, int size_tag, size_t entry_size, const char *name, const void *replacement) {
+    const char *table = czk_dynamic_address(map, table_tag), *names = czk_dynamic_address(map, DT_STRTAB);
     const ElfW(Sym) *symbols = czk_dynamic_address(map, DT_SYMTAB);
-    const char *names = czk_dynamic_address(map, DT_STRTAB);
-    if (!slots || !symbols || !names) return false;
-    size_t count = czk_dynamic_value(map, DT_PLTRELSZ) / sizeof *slots;
-    for (size_t index = 0; index < count; index++) {
-        if (strcmp(names + symbols[ELF64_R_SYM(slots[index].r_info)].st_name, name) != 0) continue;
-        ElfW(Addr) slot = map->l_addr + slots[index].r_offset, page_size = sysconf(_SC_PAGESIZE);
+    if (!table || !symbols || !names) return 0;
+    int count = 0;
+    for (size_t offset = 0, size = czk_dynamic_value(map, size_tag); offset < size; offset += entry_size) {
+        const ElfW(Rel) *entry = (const ElfW(Rel) *)(table + offset);
+        size_t symbol = (uint64_t)entry->r_info >> (sizeof(void *) == 8 ? 32 : 8);
+        if (strcmp(names + symbols[symbol].st_name, name) != 0) continue;
+        ElfW(Addr) slot = map->l_addr + entry->r_offset, page_size = sysconf(_SC_PAGESIZE);
         ElfW(Addr) page = slot & -page_size;
         bool is_protected = czk_is_protected(map, page, page_size);
-        if (is_protected && mprotect((void *)page, page_size, PROT_READ | PROT_WRITE) != 0) return false;
+        if (is_protected && mprotect((void *)page, page_size, PROT_READ | PROT_WRITE) != 0) return -1;
         __atomic_store_n((const void **)slot, replacement, __ATOMIC_RELEASE);
         if (is_protected) mprotect((void *)page, page_size, PROT_READ);
-        return true;
+        count++;
     }
-    return false;
+    return count;
+}
+
+// Makes `library`, a result of `dlopen`, call `replacement` instead of the function `name`. No other code is affected.
+// Returns false if the library does not import that function.
+static inline bool czk_redirect(void *library, const char *name, const void *replacement) {
+    const struct link_map *map = library;
+    if (map->l_addr == 0) return false;
+    bool has_addends = czk_dynamic_value(map, DT_RELA) != 0 || czk_dynamic_value(map, DT_PLTREL) == DT_RELA;
+    size_t size = has_addends ? sizeof(ElfW(Rela)) : sizeof(ElfW(Rel));
+    int linked = czk_redirect_slots(map, DT_JMPREL, DT_PLTRELSZ, size, name, replacement);
+    // A library that was compiled with -fno-plt has no procedure linkage table.
+    int direct = czk_redirect_slots(
+        map, has_addends ? DT_RELA : DT_REL, has_addends ? DT_RELASZ : DT_RELSZ, size, name, replacement);
+    return linked >= 0 && direct >= 0 && linked + direct > 0;
 }
 
 #endif

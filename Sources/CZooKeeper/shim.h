@@ -28,9 +28,8 @@ _Static_assert(
     X(is_unrecoverable) X(zoo_acreate2_ttl) X(zoo_add_auth) X(zoo_adelete) X(zoo_aget_acl) X(zoo_amulti)                   \
     X(zoo_aremove_watches) X(zoo_aset) X(zoo_aset_acl) X(zoo_async) X(zoo_awexists) X(zoo_awget) X(zoo_awget_children2)    \
     X(zoo_check_op_init) X(zoo_client_id) X(zoo_create_op_init) X(zoo_delete_op_init) X(zoo_deterministic_conn_order)      \
-    X(zoo_get_current_server) X(zoo_recv_timeout) X(zoo_set_debug_level) X(zoo_set_op_init) X(zoo_set_servers)             \
-    X(zoo_set_servers_resolution_delay) X(zoo_state) X(zookeeper_close) X(zookeeper_get_connected_host)                    \
-    X(zookeeper_init2) X(zookeeper_interest) X(zookeeper_process)
+    X(zoo_recv_timeout) X(zoo_set_debug_level) X(zoo_set_op_init) X(zoo_set_servers_resolution_delay) X(zoo_state)         \
+    X(zookeeper_close) X(zookeeper_init2) X(zookeeper_interest) X(zookeeper_process)
 #define CZK_CONSTANTS(X)                                                                                                   \
     X(ZOOKEEPER_READ) X(ZOOKEEPER_WRITE) X(ZOO_ASSOCIATING_STATE) X(ZOO_AUTH_FAILED_STATE) X(ZOO_CONNECTED_STATE)          \
     X(ZOO_CONNECTING_STATE) X(ZOO_EXPIRED_SESSION_STATE) X(ZOO_NOTCONNECTED_STATE) X(ZOO_READONLY_STATE)                   \

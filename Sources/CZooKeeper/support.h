@@ -18,13 +18,10 @@
 #include "security.h"
 
 // The system headers declare these only if _GNU_SOURCE is defined.
-int dup3(int descriptor, int replaced, int flags);
 int pipe2(int descriptors[2], int flags);
 int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *due);
 
-// Wrappers for fcntl and prctl, which are variadic.
-static inline int czk_duplicate(int descriptor) { return fcntl(descriptor, F_DUPFD_CLOEXEC, 3); }
-
+// Wrappers for prctl, which is variadic.
 static inline void czk_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
 // `name` must have room for 16 bytes.

@@ -22,8 +22,6 @@ package struct CClient: @unchecked Sendable {
     /// Whether other code in the process uses the same copy of the library, and so shares settings such as its log
     /// level.
     let isShared: Bool
-    /// Whether the multi-threaded build calls the replacements in ``SystemCalls``.
-    let isRedirected: Bool
 
     /// The C client's functions and constants, by their names in C.
     var c: czk_client { table.pointee }
@@ -83,28 +81,17 @@ package struct CClient: @unchecked Sendable {
             table.deallocate()
             throw .init(reason: "\(name) has no '\(String(cString: missing))': it must be 3.8 or newer")
         }
-        if !isShared {
-            // Stop the C client from shuffling the server list (see `CClientTransport.serverList`) and seeding
-            // `random()`.
-            table.pointee.zoo_deterministic_conn_order(1)
-            seedUnlessSeeded()
-        }
         // Only the multi-threaded build has synchronous functions.
         let isThreaded = library.exports("zoo_create")
-        return CClient(
-            table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared,
-            isRedirected: isThreaded && SystemCalls.redirect(in: library))
-    }
-
-    /// Seeds `drand48()`, unless the application has already seeded or used it.
-    ///
-    /// The C client uses that function to decide whether to move to a new server. Without a seed, the clients in all
-    /// processes would make the same decision and move at the same time.
-    private static func seedUnlessSeeded() {
-        var seed = (0..<3).map { _ in UInt16.random(in: 0 ... .max) }
-        guard let previous = seed48(&seed) else { return }
-        var previousSeed = Array(UnsafeBufferPointer(start: previous, count: seed.count))
-        if previousSeed != [0, 0, 0] { _ = seed48(&previousSeed) }
+        do {
+            try SystemCalls.redirect(in: library, isThreaded: isThreaded)
+        } catch {
+            table.deallocate()
+            throw .init(reason: "\(name): \(error.reason)")
+        }
+        // Keep the C client from seeding the application's `random()` to shuffle its list of servers.
+        if !isShared { table.pointee.zoo_deterministic_conn_order(1) }
+        return CClient(table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared)
     }
 }
 #endif

@@ -4,29 +4,33 @@ import Glibc
 import Locking
 
 extension CClientTransport {
+    /// The only address that the C client knows. Nothing is ever sent to it.
+    static let placeholder = "127.255.255.254:1"
+
+    /// With an even number of entries, the C client never pauses between its attempts (ZOOKEEPER-2466).
+    private static let servers = "\(placeholder),\(placeholder)"
+
     /// Creates the handle, which starts connecting. Events may arrive before this method returns.
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
-        let list = Self.serverList(endpoint.hosts, after: ([], 0))
-        let loop = try registerWithEventLoop()
+        withPolicy { $0.sessionTimeout = timeout }
+        let number = try registerWithEventLoop()
         let failure = handle.withLock { handle -> ZooKeeperError? in
-            handle.loop = loop
+            handle.loopNumber = number
             let pointer: OpaquePointer
-            switch Self.naming(threadsOf: loop.number, { makeHandle(list, timeout: timeout) }) {
+            switch Self.naming(threadsOf: number, { makeHandle(timeout: timeout) }) {
             case .success(let created): pointer = created
             case .failure(let error): return error
             }
             _ = c.zoo_set_servers_resolution_delay(pointer, -1)
             handle.pointer = pointer
-            handle.hosts = (endpoint.hosts, list.count)
             handle.session = session
-            scheduleWakeup(after: .zero, &handle)
-            monitorConnectAttempts(&handle)
+            schedulePolicy()
             return nil
         }
         if let failure { throw failure }
     }
 
-    private func makeHandle(_ list: [String], timeout: Duration) -> Result<OpaquePointer, ZooKeeperError> {
+    private func makeHandle(timeout: Duration) -> Result<OpaquePointer, ZooKeeperError> {
         defer { releaseThreads() }
         guard reserveThreads() else { return .failure(.threadShortage) }
         let (pointer, number) = withUnsafePointer(to: endpoint.identity.map(clientid_t.init) ?? clientid_t()) {
@@ -34,7 +38,7 @@ extension CClientTransport {
             inbox.collect {
                 errno = 0
                 let pointer = c.zookeeper_init2(
-                    list.joined(separator: ","), Callbacks.session, Int32(clamping: timeout.milliseconds),
+                    Self.servers, Callbacks.session, Int32(clamping: timeout.milliseconds),
                     endpoint.identity == nil ? nil : clientID, nil, ZOO_NO_LOG_CLIENTENV, Callbacks.log)
                 return (pointer, errno)
             }
@@ -44,22 +48,20 @@ extension CClientTransport {
         return .failure(
             ZooKeeperError(
                 .internalInconsistency, operation: "connect",
-                detail: "cannot initialize the C client for \(endpoint.hosts): \(String(cString: strerror(number)))"))
+                detail: "cannot initialize the C client: \(String(cString: strerror(number)))"))
     }
 
-    private func registerWithEventLoop() throws(ZooKeeperError) -> (number: UInt32, wakeup: WakeupDescriptor) {
-        let wakeup: WakeupDescriptor? = client.isThreaded ? .event() : .timer(blocking: false)
-        let number = wakeup == nil ? nil : EventLoop.shared.add(self)
-        guard let wakeup, let number,
-            EventLoop.shared.register(wakeup.rawValue, as: EventLoop.Source(transport: number, connection: 0)) == .added
+    private func registerWithEventLoop() throws(ZooKeeperError) -> UInt32 {
+        let alarm = inbox.alarm.open()
+        let number = alarm == nil ? nil : EventLoop.shared.add(self)
+        guard let alarm, let number,
+            EventLoop.shared.register(alarm, as: EventLoop.Source(transport: number, connection: 0)) == .added
         else {
             let reason = errno
             if let number { EventLoop.shared.remove(number) }
-            wakeup?.close()
             throw reason == EAGAIN ? .threadShortage : .descriptorShortage(reason)
         }
-        inbox.mailbox.withLock { $0.wakeup = wakeup }
-        return (number, wakeup)
+        return number
     }
 }
 

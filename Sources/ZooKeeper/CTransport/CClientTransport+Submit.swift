@@ -10,25 +10,30 @@ extension CClientTransport {
     func submit(_ request: Request, _ id: RequestID) -> TransportError? {
         let (status, socket) = handle.withLock { handle -> (Int32, Int32) in
             guard let pointer = handle.pointer, !handle.isClosing else { return (ZCLOSING.rawValue, -1) }
+            guard isConnected(pointer) else {
+                return (c.is_unrecoverable(pointer) == 0 ? ZCONNECTIONLOSS.rawValue : ZINVALIDSTATE.rawValue, -1)
+            }
             if case .authenticate = request { sendBarrierRequest(pointer) }
             let isAdmitted = handle.sendOrder.admit(request, id, pendingCount: inbox.content.pointee.pendingCount)
             let status = isAdmitted ? inbox.collect { enqueue(request, to: pointer, id) } : 0
-            guard c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE else {
-                // This request itself may have closed the connection; see `handleSilentDisconnect`.
-                scheduleWakeup(after: .zero, &handle)
-                return (status, -1)
-            }
             return (status, handle.socket)
         }
         if socket >= 0 { Outbox.send(socket) }
         return status == 0 ? nil : TransportError(submitStatus: status)
     }
 
+    /// Returns whether requests can be passed to the C client.
+    ///
+    /// If so, the session cannot expire while the caller holds the handle's lock, because that takes a new connection.
+    /// In an expired session, `zoo_amulti` (3.8.0) would free paths that it never allocated.
+    private func isConnected(_ pointer: OpaquePointer) -> Bool {
+        inbox.content.pointee.isConnected && c.zoo_state(pointer) == c.ZOO_CONNECTED_STATE
+    }
+
     /// Sends the requests that ``SendOrder`` held back until earlier ones had completed. Call this inside
     /// ``Inbox/collect(_:)``.
     func sendQueuedRequests(_ pointer: OpaquePointer, _ handle: inout Handle) {
-        // The C client rejects all requests between two connection attempts.
-        while c.zoo_state(pointer) != Self.failedState,
+        while isConnected(pointer),
             let (request, id) = handle.sendOrder.next(pendingCount: inbox.content.pointee.pendingCount)
         {
             guard enqueue(request, to: pointer, id) != 0 else { continue }
@@ -133,20 +138,11 @@ extension CClientTransport {
         case .commit(let operations):
             let buffer = TransactionBuffer(operations, beneath: endpoint.chroot, for: c)
             inbox.transactions.withLock { $0[id.key] = buffer }
-            let status = unlessSessionEnded(pointer) {
-                c.zoo_amulti(
-                    pointer, Int32(operations.count), buffer.operations, buffer.results, Callbacks.committed, context)
-            }
+            let status = c.zoo_amulti(
+                pointer, Int32(operations.count), buffer.operations, buffer.results, Callbacks.committed, context)
             if status != 0 { inbox.transactions.withLock { $0[id.key] = nil } }
             return status
         }
-    }
-
-    /// Calls `commit` unless the session has ended. In an ended session, `zoo_amulti` (3.8.0) would free paths that it
-    /// never allocated, starting with the second operation.
-    private func unlessSessionEnded(_ pointer: OpaquePointer, _ commit: () -> Int32) -> Int32 {
-        guard c.is_unrecoverable(pointer) == 0 else { return ZINVALIDSTATE.rawValue }
-        return client.isThreaded ? whileConnected(pointer, commit) : commit()
     }
 
     private func watcher(_ watch: WatchID?) -> watcher_fn? {

@@ -8,6 +8,8 @@ import Locking
 /// the event loop drives everything else through ``processIO(_:_:)``. The multi-threaded build performs its own I/O;
 /// see `CClientTransport+Threads.swift` for the differences. With either build, events are buffered in an ``Inbox`` and
 /// delivered only by the event loop. They therefore arrive in order, and never while a caller holds a mutex.
+///
+/// The C client never chooses a server. The transport opens each connection, and lends it the socket.
 final class CClientTransport: NetworkTransport {
     struct Handle {
         var pointer: OpaquePointer?
@@ -15,29 +17,16 @@ final class CClientTransport: NetworkTransport {
         var session: Session?
         /// Whether the transport is closing and rejects further requests.
         var isClosing = false
-        /// The addresses last passed to the C client, and the length of the server list built from them.
-        var hosts = (addresses: [String](), count: 0)
-        /// Addresses discovered during the current connection and not in use yet; see ``addHosts(_:)``.
-        var deferredHosts: [String] = []
-        /// This transport's number in the event loop, and the descriptor that makes the loop call it. The descriptor is
-        /// a timer in the single-threaded build. In the multi-threaded build, the C client's threads signal it.
-        var loop: (number: UInt32, wakeup: WakeupDescriptor)?
-        /// When the wakeup timer will fire.
-        var wakeupDeadline: Uptime?
-        /// The connection's socket as of the event loop's last call, or -1 if there is none or the servers have
-        /// changed.
+        /// This transport's number in the event loop.
+        var loopNumber: UInt32?
+        /// The sockets that are connecting, by the number of their attempt.
+        var dials: [UInt32: (attempt: ConnectionPolicy.Attempt, socket: StreamSocket)] = [:]
+        var link: Link?
+        /// The descriptor that the single-threaded build has borrowed, or -1.
         var socket: Int32 = -1
-        /// The connection's sequence number, which distinguishes its socket from earlier ones.
+        /// The number of that socket's attempt, which distinguishes it from earlier ones.
         var connection: UInt32 = 0
-        var connectTimeoutPolicy = ConnectTimeoutPolicy()
-        /// Whether a timer is scheduled to check on the C client's I/O thread; see ``monitorConnectAttempts(_:)``.
-        var isMonitoringConnect = false
         var sendOrder = SendOrder()
-        /// The number of ``suspendConnection()`` calls not yet balanced by ``resumeConnection()``.
-        var suspensionCount = 0
-        var isSuspended: Bool { suspensionCount > 0 }
-        /// The real addresses, which are saved here while the C client is given ``unreachableHost`` instead.
-        var savedHosts: [String]?
     }
 
     /// The C client's handle and the associated state. Every C call that uses the handle is made under this lock,
@@ -47,6 +36,8 @@ final class CClientTransport: NetworkTransport {
     /// within a handle. The other is the buffer for log lines. The single-threaded build assumes that the process has
     /// only one thread, so lines that are logged concurrently may be garbled.
     let handle = Locked(Handle())
+    /// Acquire this lock after `handle`.
+    let policy: Locked<ConnectionPolicy>
     let inbox: Inbox
     let endpoint: Endpoint
     let client: CClient
@@ -54,13 +45,10 @@ final class CClientTransport: NetworkTransport {
     var log: LogSink { inbox.log }
     /// Set if the connections use TLS or SASL.
     let gateway: Gateway?
-    var connectionFailures: [ConnectionFailure] { .init(merging: gateway?.failures ?? [:], into: inbox.failures.all) }
-    var rejection: ZooKeeperError? { gateway?.rejection }
 
     /// The servers to connect to and, optionally, the session to resume.
     struct Endpoint: Sendable {
-        /// Numeric addresses only, because the C client blocks while it resolves host names.
-        var hosts: [String]
+        var policy: ConnectionPolicy
         var chroot = Chroot()
         /// An existing session to take over, or `nil` to start a new one.
         var identity: SessionIdentity?
@@ -73,7 +61,7 @@ final class CClientTransport: NetworkTransport {
         client = try CClient.opened()
         gateway = endpoint.security.map(Gateway.init)
         inbox = Inbox(client: client, chroot: endpoint.chroot, log: log)
-        inbox.failures.track(endpoint.hosts)
+        policy = Locked(endpoint.policy)
         LogRouter.shared.add(log)
     }
 
@@ -86,21 +74,10 @@ final class CClientTransport: NetworkTransport {
         }
     }
 
-    /// Whether the handle is known to have neither a connection nor a handshake in progress (the "associating" state).
-    ///
-    /// The timer thread reads this property and must end leases on time. If another thread is inside the C client, the
-    /// property therefore returns `false` instead of waiting.
-    var hasNoConnection: Bool {
-        handle.withLockIfAvailable { handle in
-            guard let state = handle.pointer.map({ c.zoo_state($0) }) else { return false }
-            return state != c.ZOO_ASSOCIATING_STATE && state != c.ZOO_CONNECTED_STATE && state != c.ZOO_READONLY_STATE
-        } ?? false
-    }
-
     /// Closes the handle, which can block for up to six seconds. Call this once, on a dedicated thread.
     func close() {
         let socket = handle.withLock { handle in
-            handle.isClosing = true
+            (handle.isClosing, handle.dials) = (true, [:])
             return handle.pointer.flatMap { sendFinalRequest($0) ? handle.socket : nil }
         }
         if let socket {
@@ -110,18 +87,20 @@ final class CClientTransport: NetworkTransport {
         let (pointer, loop, session) = handle.withLock { handle in
             // Uncork the socket, so that the final packet is sent immediately.
             if handle.socket >= 0 { SocketOptions.setCorked(false, on: handle.socket) }
-            defer { (handle.pointer, handle.loop, handle.session) = (nil, nil, nil) }
-            return (handle.pointer, handle.loop, handle.session)
+            defer { handle = Handle(isClosing: true) }
+            return (handle.pointer, handle.loopNumber, handle.session)
         }
-        if let loop { EventLoop.shared.remove(loop.number) }
+        inbox.loan.end()
         // Close outside the lock, because the call waits for the server. No other thread can reach the handle now.
         if let pointer { inbox.collect { _ = c.zookeeper_close(pointer) } }
+        // Remove the transport only now, because the C client's threads find their inbox through the event loop.
+        if let loop { EventLoop.shared.remove(loop) }
         // Discard the remaining events, because the session notified its callers when it ended. Leave the events that
         // the event loop is currently delivering, which only the loop may access.
         inbox.drainMailbox()
         inbox.content.pointee.events = []
         inbox.transactions.withLock { $0 = [:] }
-        loop?.wakeup.close()
+        inbox.alarm.close()
         LogRouter.shared.remove(inbox.log)
         withExtendedLifetime(session) {}
     }

@@ -17,26 +17,13 @@ enum Callbacks {
             .connected(
                 sessionID: c.zoo_client_id(handle)?.pointee.client_id ?? 0,
                 timeout: .milliseconds(Int64(c.zoo_recv_timeout(handle))),
-                server: (inbox.client.isThreaded ? nil : inbox.content.pointee.gatewayServer) ?? peer(of: handle, c))
+                server: nil)
         case c.ZOO_EXPIRED_SESSION_STATE: .expired
         case c.ZOO_AUTH_FAILED_STATE: .authenticationFailed
         case c.ZOO_READONLY_STATE: .readOnly
         // The state is 0 after a disconnect, before the next attempt.
         case c.ZOO_CONNECTING_STATE, c.ZOO_ASSOCIATING_STATE, c.ZOO_NOTCONNECTED_STATE, 0: .disconnected
         default: .other(state)
-        }
-    }
-
-    /// Returns the server that a handle is connected to. Call this only from a callback, because the C client may
-    /// replace the socket at any other time.
-    private static func peer(of handle: OpaquePointer?, _ c: czk_client) -> String? {
-        var address = sockaddr_storage()
-        var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
-        return withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer -> String? in
-                guard c.zookeeper_get_connected_host(handle, pointer, &length) != nil else { return nil }
-                return HostResolver.server(at: pointer, length: length)?.description
-            }
         }
     }
 
@@ -72,9 +59,6 @@ enum Callbacks {
     static let finalResponse: stat_completion_t = { _, _, _ in
         Inbox.current?.finalResponse.open()
     }
-
-    /// Discards a response that no caller is waiting for.
-    static let ignored: stat_completion_t = { _, _, _ in }
 
     static let data: data_completion_t = { status, bytes, count, stat, context in
         finish(context, status) { _ in .data([UInt8](bytes, count), Stat(stat)) }
@@ -112,10 +96,8 @@ enum Callbacks {
         defer { errno = number }
         guard let line, let inbox = Inbox.current else { return }
         let text = String(cString: line)
-        inbox.failures.read(text)
-        if inbox.client.isThreaded { inbox.handleLogLine(text) }
-        // Do not log deliberate failures to connect to the unreachable address.
-        if text.contains(CClientTransport.unreachableHost) { return }
+        // These lines would name the wrong server. The client logs its connections itself.
+        if text.contains(CClientTransport.placeholder) { return }
         // The C client has one log level for all handles, which may be more verbose than this logger's.
         guard inbox.log.isEnabled(for: text) else { return }
         LogRouter.shared.receive(text, for: inbox.log)

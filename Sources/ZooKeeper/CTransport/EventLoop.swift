@@ -81,6 +81,8 @@ final class EventLoop: Sendable {
         state.withLock(\.poller)?.register(descriptor, token: source.data) ?? .failed
     }
 
+    func unregister(_ descriptor: Int32) { state.withLock(\.poller)?.unregister(descriptor) }
+
     private func run(_ poller: Poller) {
         Outbox.open { processEvents(from: poller) }
     }

@@ -26,10 +26,6 @@ final class Inbox: @unchecked Sendable {
         var delivering: [Event] = []
         /// Whether the last connection event for the session was "connected".
         var isConnected = false
-        /// The server of the latest connection.
-        var server: String?
-        /// The server of the latest attempt through a ``Gateway``, where the C client sees only a local socket.
-        var gatewayServer: String?
         /// The number of requests that the C client has not completed yet.
         var pendingCount = 0
         /// The number of connections so far.
@@ -46,26 +42,21 @@ final class Inbox: @unchecked Sendable {
     let client: CClient
     let chroot: Chroot
     let log: LogSink
-    let failures = ConnectionFailures()
+    let loan = SocketLoan()
+    let alarm: LoopAlarm
     /// The buffers into which the C client writes transaction results, by request key.
     let transactions = Locked<[UInt64: TransactionBuffer]>([:])
     /// Opens when the response to the transport's final request arrives.
     let finalResponse = Latch()
 
-    /// Events from the C client's own threads, and the descriptor that notifies the event loop of them.
-    let mailbox = Locked<(events: [Event], wakeup: WakeupDescriptor?)>(([], nil))
-    /// Whether one of the C client's threads is closing the connection. The thread must take this lock first; see
-    /// ``CClientTransport/whileConnected(_:_:)``.
-    let isLosingConnection = Locked(false)
-    /// When the C client's I/O thread started its most recent connection attempt after a failure.
-    let latestAttempt = Locked(Uptime.now)
-    /// The multi-threaded build's socket. The C client cannot close it while this lock is held; see ``SystemCalls``.
-    let threadedSocket = Locked<Int32?>(nil)
+    /// Events from the C client's own threads.
+    let mailbox = Locked<[Event]>([])
     /// The threads reserved for the multi-threaded build while the handle is being created.
     let reservedThreads = Locked<[ReservedThread]>([])
 
     init(client: CClient, chroot: Chroot, log: LogSink) {
         (self.client, self.chroot, self.log) = (client, chroot, log)
+        alarm = LoopAlarm(usesEvent: client.isThreaded)
         content.initialize(to: Content())
     }
 
@@ -80,29 +71,18 @@ final class Inbox: @unchecked Sendable {
             updateState(event)
             return content.pointee.events.append(event)
         }
-        post(event)
-    }
-
-    /// Adds an event to the mailbox and wakes the event loop.
-    ///
-    /// - Parameter condition: Evaluated while no other event can be posted. If it is false, the event is dropped.
-    /// - Returns: Whether the event was posted.
-    @discardableResult
-    func post(_ event: Event, if condition: () -> Bool = { true }) -> Bool {
-        let (isPosted, wakeup) = mailbox.withLock { mailbox -> (Bool, WakeupDescriptor?) in
-            guard condition() else { return (false, nil) }
-            mailbox.events.append(event)
-            return (true, mailbox.events.count == 1 ? mailbox.wakeup : nil)
+        let isFirst = mailbox.withLock { mailbox in
+            mailbox.append(event)
+            return mailbox.count == 1
         }
-        wakeup?.signal()
-        return isPosted
+        if isFirst { alarm.signal() }
     }
 
     /// Moves the events from the mailbox into ``content``.
     func drainMailbox() {
         let posted = mailbox.withLock { mailbox in
-            defer { mailbox.events = [] }
-            return mailbox.events
+            defer { mailbox = [] }
+            return mailbox
         }
         for event in posted {
             updateState(event)
@@ -113,13 +93,10 @@ final class Inbox: @unchecked Sendable {
     private func updateState(_ event: Event) {
         switch event {
         case .completed: content.pointee.pendingCount -= 1
-        case .linkChanged(.connected(_, _, let server)):
+        case .linkChanged(.connected):
             content.pointee.isConnected = true
-            content.pointee.server = server
             content.pointee.isResumed = content.pointee.connections > 0
             content.pointee.connections &+= 1
-            failures.connected()
-            if client.isThreaded { isLosingConnection.withLock { $0 = false } }
         case .linkChanged: content.pointee.isConnected = false
         case .fired, .firedAt: break
         }

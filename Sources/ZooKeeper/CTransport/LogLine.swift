@@ -15,7 +15,7 @@ struct LogLine {
     /// logs its own messages for the ones that matter.
     private static let routine = [
         "zk retcode=", "Delaying connection", "Exceeded deadline", "waiting for server's reply",
-        "Authentication scheme", "Can't make a pipe",
+        "Authentication scheme", "Can't make a pipe", "TCP_NODELAY",
     ]
 
     static func level(of text: String) -> Logger.Level {

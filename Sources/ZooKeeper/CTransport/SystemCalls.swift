@@ -2,39 +2,51 @@
 import Glibc
 import Locking
 
-/// Replacements for four functions that the multi-threaded C client calls.
+/// Replacements for the functions with which the C client opens connections and starts threads.
 ///
-/// That build creates its socket, pipe and threads internally, and its API does not expose them. Without these
-/// replacements, child processes would inherit the descriptors, socket options could not be set, and a failed
-/// `pthread_create` would abort the process. Only the C client's calls are redirected. If other code in the process
-/// uses the same copy of the library, its handles have no ``Inbox``, so their calls are forwarded unchanged.
+/// The C client's API cannot select a server, end an attempt or accept a socket. With these replacements, it uses the
+/// sockets of a ``SocketLoan``. They also keep child processes from inheriting the multi-threaded build's pipe, and a
+/// failed `pthread_create` from aborting the process.
+///
+/// Only the C client's calls are redirected. If other code in the process uses the same copy of the library, its handles
+/// have no ``Inbox``, so their calls are forwarded unchanged.
 enum SystemCalls {
     /// Redirects the calls that `library` makes to the replacements.
-    ///
-    /// - Returns: Whether all four were redirected. If not, the C client still works, but without these safeguards.
-    static func redirect(in library: SharedLibrary) -> Bool {
-        // Redirect `close` first, because it is safe to record a socket only if we also see when it is closed.
-        library.redirect("close", to: unsafeBitCast(close, to: UnsafeRawPointer.self))
-            && library.redirect("socket", to: unsafeBitCast(socket, to: UnsafeRawPointer.self))
-            && library.redirect("pipe", to: unsafeBitCast(pipe, to: UnsafeRawPointer.self))
-            && library.redirect("pthread_create", to: unsafeBitCast(createThread, to: UnsafeRawPointer.self))
+    static func redirect(in library: SharedLibrary, isThreaded: Bool) throws(SharedLibrary.LoadError) {
+        try library.redirect("close", to: unsafeBitCast(close, to: UnsafeRawPointer.self))
+        try library.redirect("socket", to: unsafeBitCast(socket, to: UnsafeRawPointer.self))
+        try library.redirect("connect", to: unsafeBitCast(connect, to: UnsafeRawPointer.self))
+        try library.redirect("getaddrinfo", to: unsafeBitCast(resolve, to: UnsafeRawPointer.self))
+        guard isThreaded else { return }
+        try library.redirect("pipe", to: unsafeBitCast(pipe, to: UnsafeRawPointer.self))
+        try library.redirect("pthread_create", to: unsafeBitCast(createThread, to: UnsafeRawPointer.self))
     }
 
     private static let socket: @convention(c) (Int32, Int32, Int32) -> Int32 = { domain, type, transport in
-        guard let inbox = Inbox.current else {
-            return Descriptor.makeSocket(domain, type, transport, closeOnExec: false)
-        }
-        let socket = Descriptor.makeSocket(domain, type, transport, closeOnExec: true)
-        guard socket >= 0 else { return socket }
-        CClientTransport.growSendBuffer(of: socket)
-        inbox.threadedSocket.withLock { $0 = socket }
-        return socket
+        Inbox.current.map { $0.loan.borrow(for: $0) } ?? Descriptor.makeSocket(domain, type, transport)
+    }
+
+    private static let connect: @convention(c) (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32 = {
+        Inbox.current == nil ? Descriptor.connect($0, $1, $2) : 0
     }
 
     private static let close: @convention(c) (Int32) -> Int32 = { descriptor in
-        Inbox.current?.threadedSocket.withLock { if $0 == descriptor { $0 = nil } }
+        if let inbox = Inbox.current, inbox.loan.takeBack(descriptor, for: inbox) { return 0 }
         return Descriptor.close(descriptor)
     }
+
+    /// The C client passes `AI_ADDRCONFIG`, which rejects ``CClientTransport/placeholder`` on an IPv6-only machine.
+    private static let resolve:
+        @convention(c) (
+            UnsafePointer<CChar>?, UnsafePointer<CChar>?, UnsafePointer<addrinfo>?,
+            UnsafeMutablePointer<UnsafeMutablePointer<addrinfo>?>?
+        ) -> Int32 = { host, port, hints, result in
+            guard Inbox.current != nil, var numeric = hints?.pointee else {
+                return getaddrinfo(host, port, hints, result)
+            }
+            numeric.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV
+            return getaddrinfo(host, port, &numeric, result)
+        }
 
     private static let pipe: @convention(c) (UnsafeMutablePointer<Int32>) -> Int32 = { ends in
         Descriptor.makePipe(ends, closeOnExec: Inbox.current != nil)

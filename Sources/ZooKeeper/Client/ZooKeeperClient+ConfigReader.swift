@@ -12,6 +12,7 @@ extension ZooKeeperClient.Configuration {
     /// | Key | Environment variable (with the scope `zookeeper`) | Setting |
     /// |---|---|---|
     /// | `servers` | `ZOOKEEPER_SERVERS` | ``servers``, required |
+    /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
@@ -47,6 +48,7 @@ extension ZooKeeperClient.Configuration {
     /// - Throws: ``ZooKeeperError`` with the code `invalidArgument` if a value cannot be parsed or the settings conflict.
     public init(servers: String, config: ConfigReader) throws {
         self.init(servers: servers)
+        followsReconfiguration = try Self.boolean("follow.reconfiguration", config) ?? followsReconfiguration
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout

@@ -9,6 +9,10 @@ extension ZooKeeperClient {
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
+        /// Whether the client also uses the members that `/zookeeper/config` lists, so that it stays connected when a
+        /// dynamic reconfiguration replaces all of ``servers``; see <doc:Connecting#Dynamic-reconfiguration>.
+        public var followsReconfiguration = false
+
         /// How long the ensemble keeps the session and its ephemeral znodes after it last received a message from this
         /// client. Must be between 1 s and 10 min.
         ///
@@ -18,7 +22,7 @@ extension ZooKeeperClient {
         /// `tickTime`.
         ///
         /// The client closes a connection that has been silent for two thirds of the session timeout, which leaves the
-        /// remaining third to connect to another server.
+        /// remaining third to connect to another server. A lock holder moves sooner; see <doc:Sessions#Failover>.
         public var sessionTimeout: Duration = .seconds(12)
 
         /// How long a request may take, including any wait for a connection, before it fails with
@@ -53,6 +57,9 @@ extension ZooKeeperClient {
 
         /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
         package var minimumLeaseForHolder = Duration.zero
+
+        /// Whether the client leaves a stalled server for one that works. Tests turn this off to show its effect.
+        var failsOverEarly = true
 
         /// The credentials that the client presents at the start of every session, before any other request.
         public var credentials: [Credential] = []

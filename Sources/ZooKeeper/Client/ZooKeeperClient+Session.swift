@@ -63,7 +63,8 @@ extension ZooKeeperClient {
             if case .ended = session.connectionStatus { return }
             if Task.isCancelled { throw ZooKeeperError(.cancelled, operation: "expire") }
             let didExpire = Promise<Bool>()
-            let takeover = try keeper.session(takingOver: identity, at: transport.hosts.shuffled()) { takeover, event in
+            let takeover = try keeper.session(takingOver: identity, at: transport.targets.shuffled()) {
+                takeover, event in
                 switch event {
                 case .connected: takeover.end(.closed)
                 case .ended(let code): didExpire.resolve(code == .sessionExpired)

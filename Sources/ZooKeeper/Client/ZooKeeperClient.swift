@@ -28,16 +28,16 @@ public final class ZooKeeperClient: Sendable {
     /// Resolves when a shutdown begins.
     package let shutdownBegan = Promise<Void>()
 
-    private init(
-        _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?
+    init(
+        _ configuration: Configuration, makeTransport: (@Sendable () -> any Transport)?,
+        lookUp: @escaping @Sendable (ConnectString.Server) -> HostResolver.LookupResult = HostResolver.resolve
     ) throws(ZooKeeperError) {
         self.configuration = configuration
         var scoped = configuration
         scoped.sasl?.scope = SASLScope(logger: configuration.logger)
-        keeper = SessionKeeper(scoped, try configuration.validatedConnectString(), makeTransport: makeTransport)
-        scoped.sasl?.scope?.hosts.withLock { [keeper] in
-            $0 = { [weak keeper] in keeper?.broadcast.state == .closed ? nil : keeper?.servers.servers.map(\.host) }
-        }
+        keeper = SessionKeeper(
+            scoped, try configuration.validatedConnectString(), makeTransport: makeTransport, lookUp: lookUp)
+        scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.hostNames } }
     }
 
     deinit {

@@ -4,6 +4,10 @@
 /// ends while a transaction is being submitted. This crashed a process that had been paused and was renewing its lease
 /// when it resumed.
 struct Chroot: Hashable, Sendable {
+    /// The only znode outside its chroot that the client reads, and the path that stands for it. An application cannot
+    /// specify that path, because it is invalid.
+    private static let config = (full: "/zookeeper/config", alias: NodePath(unchecked: "/../config"))
+
     private let prefix: String
 
     init(_ path: NodePath = .root) {
@@ -16,19 +20,27 @@ struct Chroot: Hashable, Sendable {
     /// Returns the server-side path, which includes the chroot.
     func full(_ path: NodePath) -> String {
         if prefix.isEmpty { return path.string }
-        return path == .root ? prefix : prefix + path.string
+        let (prefix, rest) = parts(of: path)
+        return prefix + rest
     }
 
     /// Returns two strings that together are the server-side path, which saves allocating it.
     func parts(of path: NodePath) -> (prefix: String, rest: String) {
-        (prefix, !prefix.isEmpty && path == .root ? "" : path.string)
+        if prefix.isEmpty { return ("", path.string) }
+        return path == Self.config.alias ? ("", Self.config.full) : (prefix, path == .root ? "" : path.string)
     }
 
-    /// Returns a server-side path relative to the chroot. Servers never send the client a path outside its chroot.
+    /// The path under which this client reads the ensemble's configuration.
+    var configPath: NodePath { relative(Self.config.full) }
+
+    /// Returns a server-side path relative to the chroot.
     func relative(_ full: String) -> NodePath {
-        guard !prefix.isEmpty, full.utf8.starts(with: prefix.utf8) else { return NodePath(unchecked: full) }
-        let rest = full.utf8.dropFirst(prefix.utf8.count)
-        if rest.isEmpty { return .root }
-        return NodePath(unchecked: rest.first == UInt8(ascii: "/") ? String(Substring(rest)) : full)
+        guard !prefix.isEmpty else { return NodePath(unchecked: full) }
+        if full.utf8.starts(with: prefix.utf8) {
+            let rest = full.utf8.dropFirst(prefix.utf8.count)
+            if rest.isEmpty { return .root }
+            if rest.first == UInt8(ascii: "/") { return NodePath(unchecked: String(Substring(rest))) }
+        }
+        return full == Self.config.full ? Self.config.alias : NodePath(unchecked: full)
     }
 }

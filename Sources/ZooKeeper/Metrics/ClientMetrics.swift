@@ -16,6 +16,7 @@ struct ClientMetrics: Sendable {
     private let sessionGauges: SessionGauges
     private let connected: MetricsBackend.Gauge
     private let expired: Counter
+    private let failovers: [Departure.Reason: Counter]
     private let reads: Timer
     private let writes: Timer
 
@@ -26,6 +27,9 @@ struct ClientMetrics: Sendable {
         sessionGauges = backend.attachments.value(of: SessionGauges.self) { SessionGauges(factory) }
         connected = backend.gauge("zookeeper.clients.connected")
         expired = Counter(label: "zookeeper.sessions.expired", factory: factory)
+        failovers = Departure.Reason.allCases.reduce(into: [:]) {
+            $0[$1] = Counter(label: "zookeeper.failovers", dimensions: [("reason", $1.rawValue)], factory: factory)
+        }
         reads = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "read")], factory: factory)
         writes = Timer(label: "zookeeper.request.duration", dimensions: [("kind", "write")], factory: factory)
     }
@@ -51,6 +55,12 @@ struct ClientMetrics: Sendable {
         if next == .connected { connected.increment() }
         if last == .connected { connected.decrement() }
         if next == .expired { expired.increment() }
+        #endif
+    }
+
+    func recordFailover(because reason: Departure.Reason) {
+        #if MetricsSupport
+        failovers[reason]?.increment()
         #endif
     }
 

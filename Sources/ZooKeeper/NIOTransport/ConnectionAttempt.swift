@@ -7,8 +7,10 @@ import NIOCore
 /// Reading files and contacting the KDC can block, so those steps run on a ``HandshakeWorkers`` thread.
 final class ConnectionAttempt {
     enum Event {
-        /// The server has responded to this handshake, or to one that it waits for.
-        case progress
+        /// The TCP connection is open, and waits for ``ConnectionAttempt/startHandshake()``.
+        case dialed
+        /// The stage has changed, or the server has responded to this handshake or to one that it waits for.
+        case progress(ConnectionPolicy.Stage?)
         /// The session's handshake can begin.
         case opened(saslToken: [UInt8]?)
         case received(ByteBuffer)
@@ -22,11 +24,8 @@ final class ConnectionAttempt {
         let exchange = Locked<(any SASLExchange)?>(nil)
     }
 
-    let route: ServerRoute
+    let id: ConnectionPolicy.Attempt
     private(set) var connection: ServerConnection?
-    private let address: String
-    /// The name that the server's certificate and Kerberos principal must have.
-    private let host: String
     private let transport: NIOTransport
     private let workers: HandshakeWorkers
     private let sasl = SharedExchange()
@@ -34,17 +33,25 @@ final class ConnectionAttempt {
     private var onEvent: ((Event) -> Void)?
     private var gateTicket: Int?
     private var isWaitingForWorker = false
+    private var hasStartedTLS = false
+    private var isDialing = true
+    private var route: ServerRoute { id.target.route }
 
     init(
-        to address: String, route: ServerRoute, host: String, of transport: NIOTransport, workers: HandshakeWorkers,
+        _ id: ConnectionPolicy.Attempt, of transport: NIOTransport, workers: HandshakeWorkers,
         onEvent: @escaping (Event) -> Void
     ) {
-        (self.address, self.route, self.host) = (address, route, host)
-        (self.transport, self.workers, self.onEvent) = (transport, workers, onEvent)
+        (self.id, self.transport, self.workers, self.onEvent) = (id, transport, workers, onEvent)
     }
 
-    func start() {
-        guard transport.security != nil else { return connect(tls: nil) }
+    func dial() {
+        let connection = ServerConnection(tls: nil) { [self] in handle($0) }
+        self.connection = connection
+        connection.connect(to: id.target.address, on: transport.loop)
+    }
+
+    func startHandshake() {
+        guard transport.security != nil else { return startSASL() }
         gateTicket = HandshakeGate.shared.takeTicket(for: route)
         waitAtGate(knownSuccesses: nil)
     }
@@ -68,35 +75,42 @@ final class ConnectionAttempt {
         guard let (ahead, successes) = HandshakeGate.shared.waitingPosition(of: gateTicket, route) else {
             return prepare()
         }
-        if successes != knownSuccesses ?? successes { onEvent?(.progress) }
+        if successes != knownSuccesses ?? successes { onEvent?(.progress(nil)) }
         transport.loop.assumeIsolated().scheduleTask(in: TimeAmount(HandshakeGate.pollingInterval(ahead: ahead))) {
             self.waitAtGate(knownSuccesses: successes)
         }
     }
 
     private func prepare() {
-        runOnWorker { [security = transport.security, host, sasl] () throws(ConnectionFailure) in
+        runOnWorker { [security = transport.security, host = id.target.host, sasl] () throws(ConnectionFailure) in
             let tls = try security?.tls?.makeClient(host: host)
             try sasl.exchange.withLock { exchange throws(ConnectionFailure) in
                 exchange = try security?.sasl?.makeExchange(host: host)
             }
             return tls
         } then: { [self] tls in
-            connect(tls: tls)
+            onEvent?(.progress(.negotiating))
+            guard let tls else { return startSASL() }
+            hasStartedTLS = true
+            connection?.startTLS(NIOTLSHandshake(tls))
         }
     }
 
-    private func connect(tls: NIOTLSConnector.Client?) {
-        let connection = ServerConnection(tls: tls.map(NIOTLSHandshake.init)) { [self] event in
-            switch event {
-            case .progress: onEvent?(.progress)
-            case .opened: transport.security?.sasl == nil ? onEvent?(.opened(saslToken: nil)) : startSASL()
-            case .received(let bytes): onEvent?(.received(bytes))
-            case .failed(let failure): onEvent?(.failed(failure))
-            }
+    private func handle(_ event: ServerConnection.Event) {
+        let awaitsTLS = !hasStartedTLS && transport.security?.tls != nil
+        switch event {
+        case .progress: onEvent?(.progress(nil))
+        case .opened where isDialing:
+            isDialing = false
+            onEvent?(.dialed)
+        case .opened: startSASL()
+        // A TLS server never sends first.
+        case .received where awaitsTLS:
+            onEvent?(.failed(.tls("this port does not use TLS: connect to the server's secureClientPort")))
+        case .received(let bytes): onEvent?(.received(bytes))
+        case .failed(let failure):
+            onEvent?(.failed(awaitsTLS && failure.isClosedByServer ? failure.asUnansweredHandshake : failure))
         }
-        self.connection = connection
-        connection.connect(to: address, on: transport.loop)
     }
 
     // MARK: SASL
@@ -104,11 +118,15 @@ final class ConnectionAttempt {
     /// Obtains the first token before the session's handshake, so that a client without a ticket does not renew its
     /// session.
     private func startSASL() {
-        transport.state.withLock { [route] in $0.kdcWait = (route, $0.kdcWait?.start ?? .now) }
-        runOnWorker { [sasl, transport] () throws(ConnectionFailure) in
-            defer { transport.state.withLock { $0.kdcWait = nil } }
-            return try sasl.exchange.withLock { exchange throws(ConnectionFailure) in try exchange?.start() }
+        guard transport.security?.sasl != nil else {
+            onEvent?(.opened(saslToken: nil))
+            return
+        }
+        onEvent?(.progress(.waitingForKDC))
+        runOnWorker { [sasl] () throws(ConnectionFailure) in
+            try sasl.exchange.withLock { exchange throws(ConnectionFailure) in try exchange?.start() }
         } then: { [self] token in
+            onEvent?(.progress(.negotiating))
             onEvent?(.opened(saslToken: token))
         }
     }
@@ -143,7 +161,7 @@ final class ConnectionAttempt {
             { [self] (result: Result<Value, ConnectionFailure>) in
                 isWaitingForWorker = false
                 guard let onEvent else { return }
-                onEvent(.progress)
+                onEvent(.progress(nil))
                 switch result {
                 case .success(let value): next(value)
                 case .failure(let failure): onEvent(.failed(failure))

@@ -2,7 +2,7 @@
 import Locking
 import NIOCore
 
-/// Performs the I/O of one ``NIOTransport``: it opens connections as the ``ReconnectPolicy`` decides, moves bytes to and
+/// Performs the I/O of one ``NIOTransport``: it opens connections as the ``ConnectionPolicy`` decides, moves bytes to and
 /// from the ``ProtocolMachine``, and delivers the machine's events. Use it only on the event loop.
 final class ConnectionDriver {
     /// How long to wait for a server to confirm the close request.
@@ -11,11 +11,15 @@ final class ConnectionDriver {
     private let transport: NIOTransport
     private let session: Session
     private let workers = HandshakeWorkers()
-    /// Spreads the clients over the host names that share an address.
-    private let firstTurn = Int.random(in: 0..<1 << 30)
+    private let checkers = HandshakeWorkers()
+    /// The attempts whose TCP connections are opening.
+    private var dials: [ConnectionPolicy.Attempt: ConnectionAttempt] = [:]
+    /// The attempt that is performing its handshakes or has connected.
     private var attempt: ConnectionAttempt?
-    private var isConnected = false
-    /// Starts the next attempt, checks on the current one or on the connection, or ends the wait for a close.
+    private var handshakeStart = Uptime.origin
+    private let policyTimer: LoopTimer
+    private var isRunningPolicy = false
+    /// Checks on the connection, or ends the wait for a close.
     private let timer: LoopTimer
     /// Set once the transport is closing.
     private var onClosed: (() -> Void)?
@@ -26,74 +30,75 @@ final class ConnectionDriver {
 
     init(_ transport: NIOTransport, _ session: Session) {
         (self.transport, self.session, timer) = (transport, session, LoopTimer(on: transport.loop))
+        policyTimer = LoopTimer(on: transport.loop)
     }
 
     // MARK: Connecting
 
-    /// Starts an attempt, unless there is one or the transport must stay disconnected.
-    func connectIfIdle() {
-        guard attempt == nil else { return }
-        let next = transport.state.withLock { state in
-            let mayConnect = state.suspensionCount == 0 && !state.isClosed && state.machine.phase != .ended
-            return mayConnect ? state.policy.beginAttempt(at: .now) : nil
+    /// Performs the policy's actions.
+    func runPolicy() {
+        // An action can fail immediately, and so call this method again.
+        guard !isRunningPolicy else { return }
+        isRunningPolicy = true
+        defer { isRunningPolicy = false }
+        policyTimer.cancel()
+        while transport.state.withLock({ !$0.isClosed && $0.machine.phase != .ended }) {
+            switch transport.withPolicy({ $0.nextAction(at: .now) }) {
+            case .dial(let id):
+                let attempt = ConnectionAttempt(id, of: transport, workers: workers) { [self] in handle($0, of: id) }
+                dials[id] = attempt
+                attempt.dial()
+            case .handshake(let id):
+                attempt = dials.removeValue(forKey: id)
+                attempt?.startHandshake()
+            case .close(let id): attempt?.id == id ? disconnect() : dials.removeValue(forKey: id)?.cancel()
+            case .setUserTimeout(let limit): attempt?.connection?.setUserTimeout(limit)
+            case .checkSettings(let target): checkSettings(for: target)
+            case .endSession(let code): session.end(code)
+            case .wait(let due):
+                if let due { policyTimer.set(after: due - .now, runPolicy) }
+                return
+            }
         }
-        guard let (address, turn) = next else { return }
-        let routes = transport.routes(to: address)
-        let (route, host) = routes[(firstTurn + turn) % routes.count]
-        let attempt = ConnectionAttempt(to: address, route: route, host: host, of: transport, workers: workers) {
-            [self] in handle($0)
-        }
-        self.attempt = attempt
-        checkAttempt()
-        if self.attempt === attempt { attempt.start() }
     }
 
-    /// Abandons the current attempt or connection, and starts the next attempt if the transport may connect.
-    func reconnect() {
-        transport.state.withLock { $0.policy.recordDisconnection() }
-        disconnect()
-        connectIfIdle()
-    }
-
-    private var servers: [ServerRoute] { transport.hosts.flatMap(transport.routes).map(\.route) }
-
-    private func checkAttempt() {
-        let serverCount = servers.count
-        let delay = transport.state.withLock {
-            $0.policy.checkAttempt(at: .now, serverCount: serverCount, sessionTimeout: $0.machine.timeout)
+    private func checkSettings(for target: ServerTarget) {
+        guard let security = transport.security else { return }
+        transport.checkSettings(for: target, on: checkers) { () throws(ConnectionFailure) in
+            _ = try security.tls?.makeClient(host: target.host)
+            _ = try security.sasl?.makeExchange(host: target.host)
         }
-        guard let delay else { return fail(.timedOut) }
-        timer.set(after: delay, checkAttempt)
     }
 
-    private func handle(_ event: ConnectionAttempt.Event) {
+    private func handle(_ event: ConnectionAttempt.Event, of id: ConnectionPolicy.Attempt) {
         switch event {
-        case .progress: transport.state.withLock { $0.policy.recordProgress(at: .now) }
+        case .dialed:
+            transport.withPolicy { $0.recordDial(id) }
+            runPolicy()
+        case .progress(let stage): transport.withPolicy { $0.recordProgress(id, stage: stage, at: .now) }
         case .opened(let saslToken):
+            handshakeStart = .now
             transport.state.withLock { $0.machine.beginHandshake(saslToken: saslToken) }
             flush()
-        case .received(let bytes): receive(bytes)
+        case .received(let bytes): if attempt?.id.number == id.number { receive(bytes) }
         case .saslResponse(let token):
             transport.state.withLock { $0.machine.continueAuthentication(with: token) }
             flush()
             deliverEvents()
-        case .failed(let failure): fail(failure)
+        case .failed(let failure): fail(failure, of: id)
         }
     }
 
-    private func didConnect() {
-        isConnected = true
-        attempt?.recordSuccess()
-        transport.state.withLock { $0.policy.recordConnection() }
-        applyUserTimeout()
-    }
-
-    /// Makes the kernel close the connection if the server's machine does not acknowledge data within 1/8 of the session
-    /// timeout. Waiting for two thirds would lose the locks even though another server is available.
-    func applyUserTimeout() {
-        guard isConnected else { return }
-        let timeout = transport.state.withLock(\.machine.timeout)
-        attempt?.connection?.setUserTimeout(servers.count > 1 ? timeout / 8 : .zero)
+    private func didConnect(sessionID: Int64, timeout: Duration) {
+        guard let connected = attempt else { return }
+        connected.recordSuccess()
+        transport.withPolicy { $0.recordConnection(connected.id, timeout: timeout) }
+        runPolicy()
+        session.recordHandshake(startedAt: handshakeStart)
+        session.connectionChanged(
+            .connected(sessionID: sessionID, timeout: timeout, server: connected.id.target.route.address))
+        // This can fail the connection, whose loss must be reported second.
+        if onClosed == nil, attempt === connected { checkLiveness() }
     }
 
     private func checkLiveness() {
@@ -124,16 +129,17 @@ final class ConnectionDriver {
     }
 
     private func receive(_ bytes: ByteBuffer) {
+        var isAuthenticating = false
         let (failure, hasPackets) = transport.state.withLock { state -> (ConnectionFailure?, Bool) in
-            let now = Uptime.now
-            if state.machine.phase == .authenticating { state.policy.recordProgress(at: now) }
+            defer { isAuthenticating = state.machine.phase == .authenticating }
             do throws(ConnectionFailure) {
-                try state.machine.receive(bytes, at: now)
+                try state.machine.receive(bytes, at: .now)
                 return (nil, !state.machine.outgoing.isEmpty && !state.isFlushScheduled)
             } catch {
                 return (error, false)
             }
         }
+        if isAuthenticating, let id = attempt?.id { handle(.progress(.authenticating), of: id) }
         let receiver = attempt
         deliverEvents()
         guard attempt === receiver else { return }
@@ -161,12 +167,7 @@ final class ConnectionDriver {
         switch event {
         case .completed(let id, let result): session.complete(id, result)
         case .fired(let id, let kind): session.fired(id, kind)
-        case .connected(let id, let timeout):
-            guard let server = attempt?.route.address else { return }
-            didConnect()
-            session.connectionChanged(.connected(sessionID: id, timeout: timeout, server: server))
-            // This can fail the connection, whose loss must be reported second.
-            if onClosed == nil { checkLiveness() }
+        case .connected(let id, let timeout): didConnect(sessionID: id, timeout: timeout)
         case .disconnected: session.connectionChanged(.disconnected)
         case .expired: end(reporting: .expired)
         case .authenticationFailed: end(reporting: .authenticationFailed)
@@ -178,28 +179,12 @@ final class ConnectionDriver {
 
     // MARK: Disconnecting
 
-    /// Ends the current attempt or connection, and schedules the next attempt.
-    private func fail(_ failure: ConnectionFailure) {
-        guard let route = attempt?.route else { return }
-        guard !isConnected, onClosed == nil else {
-            transport.state.withLock { $0.policy.recordDisconnection() }
-            disconnect()
-            // The session may suspend the connection when it learns of the loss.
-            return timer.set(after: .milliseconds(1), connectIfIdle)
-        }
-        let servers = servers + (transport.security?.lookups.pendingNames ?? []).map { ServerRoute(name: $0) }
-        let decision = transport.state.withLock { state in
-            let decision = state.policy.recordFailure(
-                failure.on(route), renewedSession: state.machine.phase == .authenticating, at: .now, servers: servers,
-                sessionTimeout: state.machine.timeout)
-            if case .endSession = decision { _ = state.machine.close() }
-            return decision
-        }
-        disconnect()
-        switch decision {
-        case .retry(let delay): timer.set(after: delay, connectIfIdle)
-        case .endSession(let code): session.end(code)
-        }
+    /// Ends an attempt or connection, by default the current one.
+    private func fail(_ failure: ConnectionFailure, of id: ConnectionPolicy.Attempt? = nil) {
+        guard let id = id ?? attempt?.id else { return }
+        // The next attempt starts later, because the session may suspend the connection when it learns of the loss.
+        transport.updatePolicy { $0.recordFailure(id, failure, at: .now) }
+        if attempt?.id == id { disconnect() }
     }
 
     private func end(reporting change: Session.ConnectionChange) {
@@ -210,7 +195,6 @@ final class ConnectionDriver {
     private func disconnect() {
         timer.cancel()
         attempt.take()?.cancel()
-        isConnected = false
         transport.state.withLock { $0.machine.connectionLost() }
         deliverEvents()
         onClosed.take()?()
@@ -219,6 +203,8 @@ final class ConnectionDriver {
     /// Closes the session on the server if there is a connection, and then stops all work.
     func close(then onClosed: @escaping () -> Void) {
         self.onClosed = onClosed
+        policyTimer.cancel()
+        while let dial = dials.popFirst() { dial.value.cancel() }
         guard transport.state.withLock({ $0.machine.close() }) else { return disconnect() }
         timer.set(after: Self.closeTimeout, disconnect)
         flush()

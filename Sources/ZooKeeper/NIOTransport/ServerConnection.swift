@@ -31,7 +31,7 @@ final class ServerConnection: ChannelInboundHandler {
         }
     }
 
-    private let tls: NIOTLSHandshake?
+    private var tls: NIOTLSHandshake?
     /// `nil` once the connection has ended.
     private var onEvent: ((Event) -> Void)?
     private var context: ChannelHandlerContext?
@@ -57,6 +57,17 @@ final class ServerConnection: ChannelInboundHandler {
             .whenFailure { bound.value.fail($0) }
     }
 
+    /// Starts TLS on an open connection, which reports ``Event/opened`` again when the handshake is complete.
+    func startTLS(_ handshake: NIOTLSHandshake) {
+        guard let pipeline = context?.pipeline.syncOperations else { return }
+        (tls, isOpen) = (handshake, false)
+        do {
+            try addTLSHandlers(to: pipeline)
+        } catch {
+            fail(error)
+        }
+    }
+
     func send(_ packets: inout OutgoingPackets) {
         packets.drain { context?.write(NIOAny($0), promise: nil) }
         context?.flush()
@@ -75,15 +86,19 @@ final class ServerConnection: ChannelInboundHandler {
 
     private func configure(_ pipeline: ChannelPipeline.SynchronousOperations) throws {
         guard onEvent != nil else { throw ChannelError.alreadyClosed }
-        if let tls {
-            let observer = CiphertextObserver { [self] in
-                hasReceivedData = true
-                if !isOpen { onEvent?(.progress) }
-            }
-            try pipeline.addHandlers(observer, tls.makeHandler())
-        }
         try pipeline.addHandler(self)
+        try addTLSHandlers(to: pipeline)
         withSocket(SocketOptions.setCloseOnExec)
+    }
+
+    private func addTLSHandlers(to pipeline: ChannelPipeline.SynchronousOperations) throws {
+        guard let tls else { return }
+        let observer = CiphertextObserver { [self] in
+            hasReceivedData = true
+            if !isOpen { onEvent?(.progress) }
+        }
+        try pipeline.addHandler(observer, position: .before(self))
+        try pipeline.addHandler(tls.makeHandler(), position: .before(self))
     }
 
     private func withSocket(_ body: (Int32) -> Void) {

@@ -14,13 +14,10 @@ final class HostLookups: Sendable {
         var running: (start: Uptime, handlers: [Handler])?
         /// The reason why the latest lookup failed.
         var failure: String?
-        /// The most recent addresses. They are kept while the name server is unreachable.
-        var addresses: [String] = []
+        var hasResult = false
     }
 
     private let entries = Locked<[Server: Entry]>([:])
-    /// The name that each address was last resolved from. Sessions may keep using an address after its name has moved.
-    private let lastNames = Locked<[String: String]>([:])
     private let resolve: @Sendable (Server) -> HostResolver.LookupResult
     private let logger: Logger
 
@@ -42,13 +39,9 @@ final class HostLookups: Sendable {
 
     private func run(_ server: Server) {
         let result = resolve(server)
-        lastNames.withLock { names in
-            for address in result.addresses { names[address] = server.host }
-        }
         let previous = entries.withLock { entries in
             let previous = entries[server] ?? Entry()
-            let addresses = result.isTransient ? previous.addresses : result.addresses
-            entries[server] = Entry(failure: result.failure, addresses: addresses)
+            entries[server] = Entry(failure: result.failure, hasResult: true)
             return previous
         }
         if let failure = result.failure, failure != previous.failure {
@@ -59,28 +52,12 @@ final class HostLookups: Sendable {
         for handler in previous.running?.handlers ?? [] { handler(result) }
     }
 
-    /// Returns the names in the connect string that led to a numeric address, or the address's own host if there is none.
-    func hostNames(of address: String) -> [String] {
-        let current = entries.withLock { $0.filter { $0.value.addresses.contains(address) }.keys.map(\.host) }
-        guard current.isEmpty else { return current.sorted() }
-        return [lastNames.withLock { $0[address] } ?? HostResolver.split(address).host]
+    /// Returns the names whose first lookup is still in flight.
+    func pendingNames(of servers: [Server]) -> [String] {
+        entries.withLock { entries in servers.filter { entries[$0]?.hasResult == false }.map(\.host) }
     }
 
-    /// Returns the servers behind a numeric address. A proxy may route each of its names to another one.
-    func routes(to address: String) -> [(route: ServerRoute, host: String)] {
-        let names = hostNames(of: address)
-        return names.map { (ServerRoute(address: HostResolver.display(address), name: names.count > 1 ? $0 : nil), $0) }
-    }
-
-    /// The names whose first lookup is still in flight.
-    var pendingNames: [String] {
-        entries.withLock { $0.filter { $0.value.addresses.isEmpty && $0.value.failure == nil }.keys.map(\.host) }
-    }
-
-    /// Returns the addresses that these names had when they were last resolved.
-    func lastAddresses(of servers: [Server]) -> [String] {
-        entries.withLock { entries in servers.flatMap { entries[$0]?.addresses ?? [] } }
-    }
+    func isResolving(_ server: Server) -> Bool { entries.withLock { $0[server]?.running != nil } }
 
     /// Returns the servers whose lookup has failed or is in flight.
     func unresolved(of servers: [Server]) -> [Server] {

@@ -64,21 +64,10 @@ enum HostResolver {
         return (String(address[..<colon]), String(address[colon...].dropFirst()))
     }
 
-    /// Returns the numeric host and the port of an IPv4 or IPv6 socket address.
-    static func server(at address: UnsafeMutableRawPointer, length: socklen_t) -> ConnectString.Server? {
-        // The port has the same offset in both families.
-        let port = address.loadUnaligned(fromByteOffset: 2, as: UInt16.self).bigEndian
-        return numeric(address.assumingMemoryBound(to: sockaddr.self), length).map { .init(host: $0, port: port) }
-    }
-
     private static func numeric(_ info: addrinfo) -> String? {
-        numeric(info.ai_addr, info.ai_addrlen)
-    }
-
-    private static func numeric(_ address: UnsafeMutablePointer<sockaddr>?, _ length: socklen_t) -> String? {
         var text = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let status = getnameinfo(
-            address, length, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST)
+            info.ai_addr, info.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST)
         guard status == 0 else { return nil }
         return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }

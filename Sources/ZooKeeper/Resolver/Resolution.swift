@@ -2,44 +2,25 @@ import Locking
 
 /// One attempt to resolve a list of servers. It is usable as soon as any server has an address.
 final class Resolution: Sendable {
-    private struct State {
-        var results: [ConnectString.Server: HostResolver.LookupResult] = [:]
-        var onLateResult: (@Sendable (Resolution) -> Void)?
-    }
+    typealias Results = [ConnectString.Server: HostResolver.LookupResult]
 
-    /// The servers in random order, so that clients are spread across the members of the ensemble.
     private let servers: [ConnectString.Server]
     private let lookups: HostLookups
-    private let state = Locked(State())
+    private let onResult: @Sendable (Results) -> Void
+    private let state = Locked(Results())
     /// Opened once for each lookup result.
     private let progress = Latch()
 
-    init(_ servers: [ConnectString.Server], _ lookups: HostLookups) {
-        (self.servers, self.lookups) = (servers.shuffled(), lookups)
+    /// - Parameter onResult: Receives each result, including those that arrive after ``run(grace:while:)`` has returned.
+    init(_ servers: [ConnectString.Server], _ lookups: HostLookups, onResult: @escaping @Sendable (Results) -> Void) {
+        (self.servers, self.lookups, self.onResult) = (servers, lookups, onResult)
     }
 
-    private var results: [HostResolver.LookupResult] {
-        state.withLock { state in servers.compactMap { state.results[$0] } }
-    }
-
-    /// The addresses found so far, in the order in which to try them. Addresses of the same server are spaced as far
-    /// apart as possible.
-    var addresses: [String] {
-        let found = results.map(\.addresses)
-        var addresses: [String] = []
-        for index in 0..<(found.map(\.count).max() ?? 0) {
-            for list in found where index < list.count && !addresses.contains(list[index]) {
-                addresses.append(list[index])
-            }
-        }
-        return addresses
-    }
-
-    /// Whether every server has an address.
-    var isComplete: Bool { results.count { !$0.addresses.isEmpty } == servers.count }
+    var results: Results { state.withLock { $0 } }
+    var hasAddress: Bool { results.values.contains { !$0.addresses.isEmpty } }
 
     /// Whether an unresolved name may still resolve without any change to the DNS records.
-    var isFailureTransient: Bool { isPending || results.contains(where: \.isTransient) }
+    var isFailureTransient: Bool { isPending || results.values.contains(where: \.isTransient) }
 
     private var isPending: Bool { results.count < servers.count }
 
@@ -54,33 +35,23 @@ final class Resolution: Sendable {
     func run(grace: Duration = .milliseconds(50), while isWanted: () -> Bool) {
         lookUp(servers)
         var retry = Uptime.now + .seconds(1)
-        while isPending, addresses.isEmpty {
+        while isPending, !hasAddress {
             guard isWanted() else { return }
             progress.wait(atMost: max(.milliseconds(1), retry - .now))
             guard Uptime.now >= retry else { continue }
             retry = .now + .seconds(1)
-            lookUp(state.withLock { state in servers.filter { state.results[$0]?.addresses.isEmpty == true } })
+            lookUp(results.filter { $0.value.addresses.isEmpty && !lookups.isResolving($0.key) }.map(\.key))
         }
         let end = Uptime.now + grace
         while isPending, Uptime.now < end { progress.wait(atMost: max(.milliseconds(1), end - .now)) }
     }
 
-    /// Calls `handler` immediately, to cover results that arrived after ``run(grace:while:)`` returned, and again after
-    /// each later result.
-    func follow(_ handler: @escaping @Sendable (Resolution) -> Void) {
-        state.withLock { $0.onLateResult = handler }
-        handler(self)
-    }
-
     private func lookUp(_ servers: [ConnectString.Server]) {
         for server in servers {
             lookups.lookUp(server) { [self] result in
-                let handler = state.withLock { state in
-                    state.results[server] = result
-                    return state.onLateResult
-                }
+                state.withLock { $0[server] = result }
+                onResult([server: result])
                 progress.open()
-                handler?(self)
             }
         }
     }

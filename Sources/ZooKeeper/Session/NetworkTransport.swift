@@ -1,7 +1,13 @@
 /// A transport that connects to real servers. An in-memory transport has no addresses and does not conform.
 protocol NetworkTransport: Transport {
-    /// The numeric addresses that the transport can connect to.
-    var hosts: [String] { get }
+    /// The servers, in the order in which the transport would try them.
+    var targets: [ServerTarget] { get }
+
+    /// The server of the established connection.
+    var connectedTarget: ServerTarget? { get }
+
+    /// How the latest established connection ended.
+    var departure: Departure? { get }
 
     /// The identity of the session, or `nil` before the first connection and after the transport is closed.
     var identity: SessionIdentity? { get }
@@ -15,16 +21,16 @@ protocol NetworkTransport: Transport {
     /// The rate-limited log of the client that owns this transport.
     var log: LogSink { get }
 
-    /// Replaces the numeric addresses. The transport may move to another server to balance the load.
+    /// Replaces the servers without disturbing the connection.
     ///
-    /// - Parameter keepsOthers: Whether to keep the previous addresses and try them after the new ones.
-    func setHosts(_ addresses: [String], keepingOthers keepsOthers: Bool)
+    /// - Parameter pendingNames: The host names whose first lookup is still in flight.
+    func refreshTargets(_ targets: [ServerTarget], pendingNames: [String])
 
-    /// Adds addresses without disturbing an established connection.
-    func addHosts(_ addresses: [String])
+    /// Replaces the servers, and leaves any other. The transport may also move to balance the load.
+    func replaceTargets(_ targets: [ServerTarget])
 
-    /// Starts using the addresses that ``addHosts(_:)`` deferred, unless the transport is connected.
-    func applyDeferredHosts()
+    /// Closes the established connection, if there is one, and resumes the session elsewhere, starting with `preferred`.
+    func leaveServer(because reason: Departure.Reason, for preferred: ServerTarget?)
 
     /// Sends `request` to a numeric address outside the session, and blocks until the first bytes of the response have
     /// arrived; see `PortProbe`.

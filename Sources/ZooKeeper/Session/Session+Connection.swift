@@ -17,6 +17,12 @@ extension Session {
     /// The longest negotiated session timeout that the client accepts.
     private static let maximumTimeout = Duration.seconds(3600)
 
+    /// Records an instant before the handshake of the connection that the transport reports next. The lease counts from
+    /// that instant.
+    package func recordHandshake(startedAt start: Uptime) {
+        core.withLock { $0.lease.clock.recordNoConnection(at: start) }
+    }
+
     /// Handles a connection event from the transport, in order with responses and watch events.
     package func connectionChanged(_ change: ConnectionChange) {
         if case .ended = connectionStatus {
@@ -27,7 +33,10 @@ extension Session {
         case .connected(let id, let timeout, let server):
             guard timeout > .zero else { return end(.notZooKeeper) }
             guard timeout <= Self.maximumTimeout else { return rejectTimeout(timeout) }
-            core.withLock { $0.handshakes += 1 }
+            core.withLock { core in
+                core.handshakes += 1
+                core.lease.silenceStart = .now
+            }
             if let epoch = markConnected(id: id, timeout: timeout, server: server) { notify(.connected(epoch: epoch)) }
         case .disconnected:
             let wasConnected = core.withLock { core in

@@ -249,6 +249,7 @@ extension Session {
                     core.requests.backlog.parksRequests && isEvent && failure != .connectionLost
                     && core.connectionStatus == .connected && core.requests.backlog.beginResuming()
             }
+            core.lease.silenceStart = now
             guard let details = core.requests.remove(id, completion: &completion) else { return nil }
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {

@@ -80,6 +80,8 @@ package final class Session: Sendable {
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
     /// `nil` if the session's owner does not create them.
     let createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
+    /// Called on the timer thread after each renewal request, so that the session's owner can follow its ``silence``.
+    let onRenewal: (@Sendable () -> Void)?
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
     package let localHandoff = LocalHandoff()
@@ -106,12 +108,14 @@ package final class Session: Sendable {
         logger: Logger,
         metrics: ClientMetrics? = nil,
         createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
+        onRenewal: (@Sendable () -> Void)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void
     ) throws(ZooKeeperError) {
         self.transport = transport
         self.logger = logger
         self.metrics = metrics
         self.createChrootParents = createChrootParents
+        self.onRenewal = onRenewal
         prefixLength = chroot == .root ? 0 : chroot.string.utf8.count
         core = Locked(
             Core(
@@ -122,15 +126,10 @@ package final class Session: Sendable {
         _ = observe { [reference] event in
             if let session = reference.session { observer(session, event) }
         }
+        recordHandshake(startedAt: .now)
         // Parked requests are sent in order, so the credentials precede every other request. There is no need to wait
         // for the responses, because a rejected credential ends the session. The credentials have no deadline because
         // they are submitted only once and must be sent however long the first connection takes.
-        core.withLock { core in
-            core.lease.clock.recordNoConnection(at: .now)
-            // Start polling the connection state. The first connection may take a long time, and the lease is measured
-            // from the last instant at which the session was known to be disconnected.
-            scheduleRenewal(&core)
-        }
         let deadline = ContinuousClock.now + Duration.seconds(Int64.max).bounded
         for credential in credentials { submit(.authenticate(credential), deadline: deadline) { _ in } }
         do {

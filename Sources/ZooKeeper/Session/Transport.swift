@@ -9,9 +9,6 @@ package protocol Transport: AnyObject, Sendable {
     /// - Parameter timeout: The session timeout to request.
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError)
 
-    /// Whether the transport is known to have neither a connection nor a handshake in progress. If in doubt, `false`.
-    var hasNoConnection: Bool { get }
-
     /// Submits a request.
     ///
     /// - Returns: The reason why the request was rejected, or `nil` if it was accepted and a response will follow.

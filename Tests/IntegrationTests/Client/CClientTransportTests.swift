@@ -1,4 +1,5 @@
 #if CTransport || !NIOTransport
+import CZooKeeper
 import TestSupport
 import Testing
 @testable import ZooKeeper
@@ -71,7 +72,8 @@ struct CClientTransportTests {
                 try await server.kill()
                 // The first request triggers a TCP reset, which makes the next send fail.
                 var results: [Promise<RequestResult>] = []
-                while !transport.hasNoConnection {
+                while transport.handle.withLock({ transport.c.zoo_state($0.pointer) == transport.c.ZOO_CONNECTED_STATE }
+                ) {
                     let result = Promise<RequestResult>()
                     results.append(result)
                     session.submit(.delete(NodePath(unchecked: "/n"), version: nil), deadline: .now + .seconds(60)) {
@@ -108,21 +110,16 @@ struct CClientTransportTests {
             [silent.connectString]
         } meanwhile: { silent, transport in
             await silent.firstConnection.value()
-            transport.setHosts([server.connectString])
+            transport.replaceTargets([ServerTarget(server.connectString)])
         }
     }
 
-    /// By itself, the C client would first try every slot that the new server occupies in the address list, which is
-    /// four of seven. It ignores ports when it compares addresses.
-    @Test(
-        .toleratesSchedulingDelay(upTo: .seconds(1)),
-        .enabled(if: !isThreaded, "the multi-threaded build may return to the first slot in one of seven runs"))
-    func unresponsiveNewServerIsTriedOnlyOnce() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .seconds(1))) func unresponsiveNewServerIsTriedOnlyOnce() async throws {
         let server = try await SharedServer.server.value
         try await connect(silentAt: "127.0.0.2") { _ in
             ["127.0.0.1:1"]
         } meanwhile: { silent, transport in
-            transport.setHosts([silent.connectString, server.connectString])
+            transport.replaceTargets([ServerTarget(silent.connectString), ServerTarget(server.connectString)])
         }
     }
 
@@ -136,7 +133,8 @@ struct CClientTransportTests {
             let logger = ZooKeeperClient.Configuration.quiet("").logger
             let isConnected = Promise<Void>()
             let start = ContinuousClock.now
-            let transport = try CClientTransport(CClientTransport.Endpoint(hosts: hosts(silent)), log: LogSink(logger))
+            let policy = ConnectionPolicy(targets: hosts(silent).map { ServerTarget($0) })
+            let transport = try CClientTransport(CClientTransport.Endpoint(policy: policy), log: LogSink(logger))
             let session = try Session(over: transport, timeout: .seconds(30), logger: logger) { _, event in
                 if case .connected = event { isConnected.resolve(()) }
             }

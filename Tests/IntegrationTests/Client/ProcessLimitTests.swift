@@ -32,8 +32,9 @@ import Testing
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
                 #expect(ProcessLimitTests.userTimeouts(towards: peer) == [0])
-                alone.keeper.currentSession?.transport.network?.addHosts(["127.0.0.2:1"])
-                // SwiftNIO sets the option on its event loop.
+                alone.keeper.currentSession?.transport.network?.refreshTargets(
+                    [ServerTarget("127.0.0.2:1")], pendingNames: [])
+                // The transport sets the option on its event loop.
                 while ProcessLimitTests.userTimeouts(towards: peer) == [0] {
                     try await Task.sleep(for: .milliseconds(5))
                 }
@@ -97,7 +98,8 @@ import Testing
             if SelectedTransport.isThreaded {
                 await expect(.tooManySessions) {
                     try Session(
-                        over: client.keeper.makeNetworkTransport(to: ["127.0.0.1:1"]), timeout: .seconds(10),
+                        over: client.keeper.makeNetworkTransport(to: [ServerTarget("127.0.0.1:1")]),
+                        timeout: .seconds(10),
                         logger: configuration.logger
                     ) { _, _ in }
                 }
@@ -152,7 +154,7 @@ import Testing
         }
     }
 
-    private static func port(
+    static func port(
         of socket: Int32, _ query: (Int32, UnsafeMutablePointer<sockaddr>?, UnsafeMutablePointer<socklen_t>?) -> Int32
     ) -> Int? {
         var (address, length) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))

@@ -52,8 +52,6 @@ private final class RejectingTransport: Transport {
 
     init(status: Int32) { self.status = status }
 
-    var hasNoConnection: Bool { false }
-
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         self.session.withLock { $0 = session }
         TimerThread.shared.schedule(at: .now) {

@@ -80,19 +80,12 @@ import Testing
             let bridge = try #require(session.transport.network)
             names.set("a", to: ["127.0.0.2:1"])
             try await until { bridge.hosts.contains("127.0.0.2:1") }
-            #if CTransport || !NIOTransport
-            if let bridge = bridge.cClient { #expect(bridge.handle.withLock { $0.deferredHosts } == ["127.0.0.2:1"]) }
-            #endif
             #expect(session.epoch == 1 && session.connectionStatus == .connected)
             let states = keeper.broadcast.states()
             bridge.suspendConnection()
             _ = await first(of: states) { $0 == .suspended }
+            #expect(bridge.hosts.first == "127.0.0.2:1")
             bridge.resumeConnection()
-            #if CTransport || !NIOTransport
-            if let bridge = bridge.cClient {
-                #expect(bridge.handle.withLock { $0.hosts.addresses }.contains("127.0.0.2:1"))
-            }
-            #endif
         }
     }
 
@@ -134,6 +127,15 @@ import Testing
         }
     }
 
+    @Test func movedServerReplacesItsOldAddressWhileConnected() async throws {
+        try await withKeeper(sessionTimeout: .seconds(2), records: ["a": [Self.working], "b": ["127.0.0.2:1"]]) {
+            keeper, names, address in
+            try await keeper.firstConnection()
+            names.set("b", to: ["127.0.0.3:1"])
+            try await until { keeper.currentSession?.transport.network?.hosts == ["127.0.0.3:1", address] }
+        }
+    }
+
     @Test func movedServerIsFoundWhileOtherNamesArePending() async throws {
         try await withKeeper(records: ["a": ["127.0.0.2:1"]]) { keeper, names, address in
             try await until { keeper.currentSession != nil }
@@ -165,7 +167,7 @@ import Testing
             #expect(Set(bridge.hosts) == [address, "127.0.0.2:1"])
             // The client no longer uses `b`.
             names.set("b", to: ["127.0.0.4:1"])
-            try await until { keeper.lookups.lastAddresses(of: [.init(host: "b", port: 1)]) == ["127.0.0.4:1"] }
+            try await until { !keeper.lookups.isResolving(.init(host: "b", port: 1)) }
             names.set("e", to: ["127.0.0.3:1"])
             try await until { keeper.currentSession?.transport.network?.hosts.contains("127.0.0.3:1") == true }
             #expect(!bridge.hosts.contains("127.0.0.4:1"))

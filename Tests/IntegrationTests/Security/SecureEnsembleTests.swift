@@ -27,7 +27,7 @@ import ZooKeeperTestKit
     /// Returns the `TCP_USER_TIMEOUT` of each connection to the port, with which the kernel detects a silent machine.
     private static func userTimeouts(toPort port: Int) -> [Int32] {
         let descriptors = (try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")) ?? []
-        return descriptors.compactMap { Int32($0) }.filter { StreamSocket.peer(of: $0) == "127.0.0.1:\(port)" }.map {
+        return descriptors.compactMap { Int32($0) }.filter { ProcessLimitTests.port(of: $0, getpeername) == port }.map {
             var (limit, length) = (Int32(-1), socklen_t(MemoryLayout<Int32>.size))
             getsockopt($0, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &limit, &length)
             return limit

@@ -21,6 +21,10 @@ extension Trait where Self == ConditionTrait {
     static func needsCClient(_ reason: Comment) -> Self { .enabled(if: !SelectedTransport.isNIO, reason) }
 }
 
+extension NetworkTransport {
+    var hosts: [String] { targets.map(\.address) }
+}
+
 extension Transport {
     #if CTransport || !NIOTransport
     var cClient: CClientTransport? { self as? CClientTransport }

@@ -54,8 +54,6 @@ struct InterceptedEnsemble {
             (self.inner, self.interceptor) = (inner, interceptor)
         }
 
-        var hasNoConnection: Bool { inner.hasNoConnection }
-
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
             try inner.open(timeout: timeout, for: session)
         }

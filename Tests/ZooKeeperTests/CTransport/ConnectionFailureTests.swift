@@ -10,20 +10,6 @@ import Testing
             + "errno=\(errno): failed while receiving a server response"
     }
 
-    @Test func latestFailureOfEachTrackedServerIsKeptUntilAConnection() {
-        let failures = ConnectionFailures()
-        failures.track(["10.0.0.1:2181", "::1:2181"])
-        failures.read(Self.line("10.0.0.1:2181", errno: "111(Connection refused)"))
-        failures.read(Self.line("10.0.0.1:2181", errno: "112(Host is down)"))
-        failures.read(Self.line("10.9.9.9:2181", errno: "111(Connection refused)"))
-        failures.expect(ConnectionFailure.timedOut.number)
-        failures.read(Self.line("[::1]:2181", errno: "32(Broken pipe)"))
-        failures.read(" zk retcode=-4, errno=1 Socket ")
-        #expect(failures.causes == ["10.0.0.1:2181: the server closed the connection", "[::1]:2181: no response"])
-        failures.connected()
-        #expect(failures.causes == [])
-    }
-
     @Test func onlyRoutineWarningsOfTheCClientAreLoweredToDebug() {
         #expect(LogLine.level(of: Self.line("10.0.0.1:2181", errno: "112(Host is down)")) == .debug)
         #expect(LogLine.level(of: "ZOO_WARN@zookeeper_interest@2532: Exceeded deadline by 300ms") == .debug)

@@ -1,5 +1,4 @@
 #if CTransport || !NIOTransport
-import Logging
 import TestSupport
 import Testing
 
@@ -58,19 +57,6 @@ import Testing
         func isServerName(_ host: String) -> Bool { (try? TLSHostName(host).isServerName) == true }
         #expect(["zk1", "zk-1.Example.com", "1a"].allSatisfy(isServerName))
         #expect(!["shop_zk_1", "10.0.0.1", "::1", "a..b", "-a", "a-.b", "é"].contains(where: isServerName))
-    }
-
-    @Test func addressKeepsItsHostNameAfterNameHasMoved() async {
-        let lookupCount = Counter()
-        let lookups = HostLookups(logger: Logger(label: "test")) { _ in
-            HostResolver.LookupResult(addresses: ["10.0.0.\(lookupCount.add()):2281"])
-        }
-        for _ in 1...2 {
-            let finished = Promise<Void>()
-            lookups.lookUp(ConnectString.Server(host: "zk1", port: 2281)) { _ in finished.resolve(()) }
-            await finished.value()
-        }
-        #expect(["10.0.0.1:2281", "10.0.0.2:2281", "::1:2281"].map(lookups.hostNames) == [["zk1"], ["zk1"], ["::1"]])
     }
 
     /// Returns the C client's and the server's ends of a running relay.

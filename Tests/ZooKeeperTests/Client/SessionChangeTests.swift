@@ -13,8 +13,6 @@ import Testing
 
         init(_ receive: @escaping @Sendable (Session, Request, RequestID) -> TransportError?) { self.receive = receive }
 
-        var hasNoConnection: Bool { false }
-
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
             self.session.withLock { $0 = session }
             session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))

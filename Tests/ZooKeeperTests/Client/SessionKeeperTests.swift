@@ -159,8 +159,6 @@ private final class ServingTransport: Transport {
         (self.number, self.disconnects, self.onResponse) = (number, disconnects, onResponse)
     }
 
-    var hasNoConnection: Bool { false }
-
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         self.session.withLock { $0 = session }
         DetachedThread.start("serving") { [number] in
@@ -204,7 +202,6 @@ private final class ScriptedTransport: Transport {
     var session: Session? { state.withLock(\.session) }
     /// Whether the transport was connected when it was closed, or `nil` if it is still open.
     var wasConnectedAtClose: Bool? { state.withLock(\.wasConnectedAtClose) }
-    var hasNoConnection: Bool { false }
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
         state.withLock { $0.session = session }

@@ -13,7 +13,6 @@ final class RecordingTransport: Transport {
     let beforeNextRequest = Locked<(@Sendable () -> Void)?>(nil)
 
     func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
-    var hasNoConnection: Bool { false }
     func close() {}
 
     func submit(_ request: Request, _ id: RequestID) -> TransportError? {

@@ -6,13 +6,6 @@ import Glibc
 /// The server's response to the session handshake is withheld until SASL has succeeded. The C client sends nothing
 /// until it has that response, so its credentials, watches and requests always follow authentication.
 struct SessionHandshake {
-    enum Stage: Sendable {
-        case connecting
-        case waitingForKDC
-        /// The server has accepted the session, and thereby renewed it.
-        case authenticating
-    }
-
     let security: Gateway.Security
     /// The name that the server's certificate and Kerberos principal must have.
     let host: String
@@ -20,7 +13,7 @@ struct SessionHandshake {
     let inner: StreamSocket
     let deadline: Uptime
     /// Called when the stage changes or the server has sent data.
-    let onProgress: (Stage?) -> Void
+    let onProgress: (ConnectionPolicy.Stage?) -> Void
 
     /// Blocks until the connection is ready to be relayed.
     ///
@@ -35,7 +28,7 @@ struct SessionHandshake {
         // Obtain the ticket first, so that a client without one does not renew its session.
         onProgress(.waitingForKDC)
         let token = Result { () throws(ConnectionFailure) in try sasl?.start() }
-        onProgress(.connecting)
+        onProgress(.negotiating)
         let firstToken = try token.get()
 
         var client = BlockingChannel(channel: ServerChannel(inner, tls: nil), deadline: deadline)

@@ -20,12 +20,11 @@ extension SessionKeeper {
     ///
     /// After a reconnect, the first request restores the watches, and the C client discards the response to it. A
     /// second session, which has no watches, receives the error.
-    func checkAuthentication(of session: Session, at hosts: [String]) {
+    func checkAuthentication(of session: Session, at targets: [ServerTarget]) {
         DetachedThread.start("zk-probe") { [self] in
             guard
-                let probe = try? Session(
-                    over: makeNetworkTransport(to: hosts), timeout: configuration.sessionTimeout,
-                    credentials: core.withLock { $0.credentials }, logger: logger,
+                let probe = try? openTemporarySession(
+                    to: targets,
                     observer: { [reference = session.reference] probe, event in
                         switch event {
                         case .ended(let code) where code.requiresAuthentication: reference.session?.end(code)
@@ -34,11 +33,6 @@ extension SessionKeeper {
                         }
                     })
             else { return }
-            core.withLock { core in
-                core.ending.removeAll { $0.closed.current != nil }
-                core.ending.append(probe)
-            }
-            guard broadcast.state != .closed else { return probe.end(.closed) }
             probe.submit(.exists(.root, watch: nil), deadline: .now + probe.timeout) { _ in probe.end(.closed) }
         }
     }

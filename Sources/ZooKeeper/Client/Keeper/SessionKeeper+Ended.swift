@@ -78,12 +78,12 @@ extension SessionKeeper {
     private func closeOnServers(_ session: Session) {
         guard let transport = session.transport.network, let identity = transport.identity else { return }
         // Reuse the known addresses, because a DNS lookup would delay closing the client. Try the last server first.
-        let (known, server) = (transport.hosts, session.server.map(HostResolver.address(of:)))
-        let hosts = known.filter { $0 == server } + known.filter { $0 != server }
+        let (known, server) = (transport.targets, session.server)
+        let targets = known.filter { $0.route.address == server } + known.filter { $0.route.address != server }
         let pendingTakeover = Promise<Session?>()
         core.withLock { $0.pendingTakeover = pendingTakeover }
         DetachedThread.start("zk-farewell") { [self] in
-            let takeover = try? self.session(takingOver: identity, at: hosts) { takeover, event in
+            let takeover = try? self.session(takingOver: identity, at: targets) { takeover, event in
                 if case .connected = event { takeover.end(.closed) }
             }
             pendingTakeover.resolve(takeover)
@@ -105,7 +105,7 @@ extension SessionKeeper {
     /// Handles a lost connection, and delays reconnecting once ten consecutive connections have ended without a
     /// response.
     ///
-    /// If a peer accepts a session and then closes the connection, the C client reconnects immediately, hundreds of
+    /// If a peer accepts a session and then closes the connection, the transport reconnects up to ten
     /// times a second. The session is kept, because its requests may still have been executed. If the servers do have
     /// the session, abandoning it would leave its ephemeral znodes in place for a full session timeout.
     func handleLostConnection(_ session: Session) {
@@ -114,7 +114,7 @@ extension SessionKeeper {
             return core.lostConnections
         }
         guard count >= Self.lostConnectionLimit, let transport = session.transport.network else { return }
-        if count.isMultiple(of: Self.lostConnectionLimit) { checkAuthentication(of: session, at: transport.hosts) }
+        if count.isMultiple(of: Self.lostConnectionLimit) { checkAuthentication(of: session, at: transport.targets) }
         transport.suspendConnection()
         TimerThread.shared.schedule(at: .now + min(session.timeout / 6, .seconds(1))) { transport.resumeConnection() }
     }

@@ -8,8 +8,13 @@ extension SessionKeeper {
     func open(retryAfter pause: Duration) {
         guard broadcast.state != .closed else { return }
         beginOutage()
-        let (opening, servers) = (Promise<Session?>(), servers)
-        let resolution = Resolution(servers.servers, lookups)
+        let opening = Promise<Session?>()
+        let (servers, resolution) = directory.withLock { directory in
+            // Earlier addresses may now belong to another ensemble, which would accept a new session.
+            directory.book.forgetAddresses()
+            directory.lastRefresh = .now
+            return (self.servers, makeResolution(of: directory.book.servers))
+        }
         do throws(ZooKeeperError) {
             core.withLock { $0.isResolving = makeTransport == nil }
             defer { core.withLock { $0.isResolving = false } }
@@ -29,13 +34,13 @@ extension SessionKeeper {
                     guard let self else { return .chrootMissing }
                     return await createChrootParents(by: $0)
                 },
+                onRenewal: { [weak self] in self?.checkForStall() },
                 observer: { [weak self] session, event in self?.sessionChanged(session, event) })
             core.withLock { $0.openError = nil }
             adopt(session)
             opening.resolve(session)
             applyMissedUpdate(session, openedWith: servers)
-            follow(resolution, of: servers, for: session, epoch: 0)
-            scheduleDNSRefresh(session, epoch: 0)
+            refreshAddresses()
         } catch {
             opening.resolve(nil)
             guard broadcast.state != .closed else { return }
@@ -45,19 +50,19 @@ extension SessionKeeper {
     }
 
     /// Returns the transport for a new session, as soon as one of the servers has an address.
-    ///
-    /// Addresses from earlier lookups are not reused, because they may now belong to another ensemble, which would
-    /// accept a new session.
-    func makeSessionTransport(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError)
+    private func makeSessionTransport(_ servers: ConnectString, _ resolution: Resolution) throws(ZooKeeperError)
         -> any Transport
     {
         if let makeTransport { return makeTransport() }
         // Fail before resolving any names, so that a DNS error cannot hide the real cause.
         _ = try ZooKeeperClient.TransportKind.select(configuration.transport)
         resolution.run { broadcast.state != .closed && self.servers == servers }
-        let addresses = updates.withLock { self.servers == servers ? resolution.addresses : $0.applied.addresses }
-        guard !addresses.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
-        return try makeNetworkTransport(to: addresses)
+        let targets = directory.withLock { directory in
+            directory.book.record(resolution.results)
+            return directory.book.targets(usesNames: usesHostNames)
+        }
+        guard !targets.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
+        return try makeNetworkTransport(to: targets)
     }
 
     /// Reports why a session could not be opened, and retries after `pause`.

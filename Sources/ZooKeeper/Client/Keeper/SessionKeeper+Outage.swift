@@ -33,12 +33,19 @@ extension SessionKeeper {
 
     func endOutage(_ session: Session) {
         guard let outage = core.withLock({ $0.outage.take() }), firstConnectionResult.current != nil else { return }
-        logRoutine(
-            "connected to a server",
-            [
-                "zookeeper.server": "\(session.server ?? "?")",
-                "zookeeper.outage": "\((Uptime.now - outage.start).milliseconds) ms",
-            ])
+        var metadata: Logger.Metadata = [
+            "zookeeper.server": "\(session.server ?? "?")",
+            "zookeeper.outage": "\((Uptime.now - outage.start).milliseconds) ms",
+        ]
+        if let departure = session.transport.network?.departure {
+            metrics?.recordFailover(because: departure.reason)
+            metadata["zookeeper.previous-server"] = "\(departure.server)"
+            metadata["zookeeper.reason"] = "\(departure.reason.rawValue)"
+            if departure.reason == .stalled {
+                return logger.report(.warning, "moved the session away from a stalled server", metadata: metadata)
+            }
+        }
+        logRoutine("connected to a server", metadata)
     }
 
     private func logRoutine(_ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
@@ -82,7 +89,7 @@ extension SessionKeeper {
         let closed = failures.filter { $0.isClosedByServer && !probed.contains($0.server) }.map(\.server)
         guard !closed.isEmpty else { return }
         DetachedThread.start("zk-probe") { [self] in
-            guard Set(failures.map(\.server)).count >= transport.hosts.count else { return }
+            guard failures.count >= transport.targets.count else { return }
             let unprobed = core.withLock { core in
                 closed.filter { core.outage?.probedServers.insert($0).inserted == true }
             }

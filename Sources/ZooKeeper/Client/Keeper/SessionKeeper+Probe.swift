@@ -5,14 +5,14 @@ import Logging
 ///
 /// A server rejects any client that has seen a later transaction than the server's own latest one. This happens if the
 /// server has lost its data, was restored from a backup or belongs to another ensemble. The server closes the
-/// connection without an error, and the C client retries. That looks like an outage, during which the client must keep
+/// connection without an error, and the transport retries. That looks like an outage, during which the client must keep
 /// its session because it may still be alive on the servers. The probe distinguishes the two cases, because servers
 /// that reject only the old session will accept a new one.
 extension SessionKeeper {
     /// Returns how long a session must be disconnected before a probe is opened. The probe must then stay connected for
     /// the same time while the session remains disconnected.
     ///
-    /// This is long enough for the C client to abandon a server that accepts connections but never responds, which
+    /// This is long enough for the transport to abandon a server that accepts connections but never responds, which
     /// takes two thirds of the session timeout, and to try the next one.
     private static func probeDelay(_ session: Session) -> Duration { session.timeout * 3 / 4 }
 
@@ -27,30 +27,25 @@ extension SessionKeeper {
     }
 
     private func openProbe(for session: Session, _ epoch: UInt64) {
-        let (servers, credentials) = core.withLock { ($0.servers, $0.credentials) }
+        let servers = servers
         guard
-            let probe = try? Session(
-                over: makeSessionTransport(servers, Resolution(servers.servers, lookups)), chroot: servers.chroot,
-                timeout: configuration.sessionTimeout,
-                credentials: credentials, logger: logger,
+            let probe = try? openTemporarySession(
+                to: session.transport.network?.targets ?? [],
                 observer: { [weak self, reference = session.reference] probe, event in
                     guard let self, let session = reference.session else { return }
                     probeChanged(probe, event, for: session, epoch)
                 })
         else { return scheduleProbe(session, epoch: epoch) }
-        // The session may have reconnected during a slow DNS lookup.
+        // The session may have reconnected in the meantime.
         let isLate = !session.hasLostConnection(epoch)
         let previous = core.withLock { core -> Session? in
-            // Closing the client waits until the probe has closed.
-            core.ending.removeAll { $0.closed.current != nil }
-            core.ending.append(probe)
             guard !isLate else { return nil }
             defer { core.probeSession = probe }
             return core.probeSession
         }
         previous?.end(.closed)
         applyMissedUpdate(probe, openedWith: servers)
-        if !session.hasLostConnection(epoch) || broadcast.state == .closed { probe.end(.closed) }
+        if !session.hasLostConnection(epoch) { probe.end(.closed) }
     }
 
     private func probeChanged(_ probe: Session, _ event: Session.Event, for session: Session, _ epoch: UInt64) {
@@ -113,7 +108,7 @@ extension SessionKeeper {
 }
 
 extension RequestResult {
-    fileprivate var isResponse: Bool {
+    var isResponse: Bool {
         switch self {
         case .success: true
         case .failure(let failure): failure.code.isServerResponse

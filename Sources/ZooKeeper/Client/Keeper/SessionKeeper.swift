@@ -32,8 +32,6 @@ final class SessionKeeper: Sendable {
         var causeOfLoss: ZooKeeperError?
         /// Whether the next session is waiting for its first address.
         var isResolving = false
-        /// Whether a timer is scheduled to retry the unresolved host names.
-        var isDNSRetryScheduled = false
         /// Set while the client has no usable connection.
         var outage: Outage?
         /// Whether any session has confirmed that the chroot exists.
@@ -64,8 +62,9 @@ final class SessionKeeper: Sendable {
     let lookups: HostLookups
     let core: Locked<Core>
     /// Held while addresses are passed to sessions, so that older addresses never overwrite newer ones. Acquire it
-    /// before `core`. The timer thread needs `core`, so that lock must not be held while waiting for the C client.
-    let updates = Locked(Updates())
+    /// before `core` and `failover`.
+    let directory: Locked<Directory>
+    let failover = Locked(Failover())
     let metrics = ClientMetrics()
     let broadcast: StateBroadcast
     let logOutlet: LogSink
@@ -86,6 +85,7 @@ final class SessionKeeper: Sendable {
         self.makeTransport = makeTransport
         lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
         core = Locked(Core(servers: servers, credentials: configuration.credentials))
+        directory = Locked(Directory(book: AddressBook(servers.servers)))
         metrics?.startSampling(self)
         let pause = Duration.milliseconds(100)
         if !DetachedThread.startNow("zk-open", { self.open(retryAfter: pause) }) {
@@ -200,12 +200,12 @@ final class SessionKeeper: Sendable {
             }
             let isEstablished = core.withLock { $0.establishedSession === session }
             isEstablished ? advance(to: .connected, session) : verifySession(session, epoch: epoch)
+            readMembers(in: session)
         case .suspended:
-            session.transport.network?.applyDeferredHosts()
             advance(to: .suspended, session)
             beginOutage()
             handleLostConnection(session)
-            scheduleDNSRefresh(session, epoch: session.epoch)
+            refreshAddresses()
             scheduleProbe(session, epoch: session.epoch)
         case .shuttingDown: break
         case .ended(let code): handleSessionEnd(session, code)

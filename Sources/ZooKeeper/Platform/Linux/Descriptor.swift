@@ -2,11 +2,14 @@
 internal import CZooKeeperSupport
 import Glibc
 
-/// System calls that control whether child processes inherit a file descriptor.
+/// System calls for code in which other declarations shadow them.
 enum Descriptor {
-    /// Calls `socket`, optionally setting close-on-exec atomically.
-    static func makeSocket(_ domain: Int32, _ type: Int32, _ transport: Int32, closeOnExec: Bool) -> Int32 {
-        socket(domain, type | (closeOnExec ? Int32(SOCK_CLOEXEC.rawValue) : 0), transport)
+    static func makeSocket(_ domain: Int32, _ type: Int32, _ transport: Int32) -> Int32 {
+        socket(domain, type, transport)
+    }
+
+    static func connect(_ socket: Int32, _ address: UnsafePointer<sockaddr>?, _ length: socklen_t) -> Int32 {
+        Glibc.connect(socket, address, length)
     }
 
     /// Calls `pipe`, optionally setting close-on-exec atomically.
@@ -14,7 +17,6 @@ enum Descriptor {
         pipe2(ends, closeOnExec ? O_CLOEXEC : 0)
     }
 
-    /// Calls `close`, for code in which another declaration shadows that function.
     static func close(_ descriptor: Int32) -> Int32 { Glibc.close(descriptor) }
 }
 #endif

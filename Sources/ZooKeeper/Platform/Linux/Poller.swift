@@ -54,6 +54,8 @@ struct Poller: Sendable {
         return errno == EEXIST ? .alreadyRegistered : .failed
     }
 
+    func unregister(_ other: Int32) { epoll_ctl(descriptor, EPOLL_CTL_DEL, other, nil) }
+
     /// Stores the pending events at the start of `buffer`, and returns how many there are.
     ///
     /// - Parameter blocking: Whether to wait if no event is pending. A signal can end the wait early.

@@ -26,10 +26,11 @@ struct SharedLibrary {
     func exports(_ symbol: String) -> Bool { dlsym(handle, symbol) != nil }
 
     /// Makes this library call `replacement` instead of the imported function `symbol`. Other code is not affected.
-    ///
-    /// - Returns: Whether the calls were redirected.
-    func redirect(_ symbol: String, to replacement: UnsafeRawPointer) -> Bool {
-        czk_redirect(handle, symbol, replacement)
+    func redirect(_ symbol: String, to replacement: UnsafeRawPointer) throws(LoadError) {
+        guard czk_redirect(handle, symbol, replacement) else {
+            throw LoadError(
+                reason: "cannot redirect the library's calls of '\(symbol)', which it must import from libc")
+        }
     }
 
     static func isLoaded(_ name: String) -> Bool { dlopen(name, RTLD_LAZY | RTLD_NOLOAD) != nil }

@@ -27,35 +27,10 @@ final class StreamSocket: Sendable {
         }
     }
 
-    /// Takes the connection away from `descriptor`, which then refers to one end of a new socket pair.
-    ///
-    /// - Returns: The original connection, and the other end of the pair.
-    static func intercept(_ descriptor: Int32) throws(ConnectionFailure) -> (outer: StreamSocket, inner: StreamSocket) {
-        let outer = StreamSocket(try check(czk_duplicate(descriptor)))
-        let (replacement, inner) = try pair()
-        _ = try withExtendedLifetime(replacement) { () throws(ConnectionFailure) in
-            try check(dup3(replacement.descriptor, descriptor, O_CLOEXEC))
-        }
-        return (outer, inner)
-    }
-
     static func pair() throws(ConnectionFailure) -> (StreamSocket, StreamSocket) {
         var ends: [Int32] = [-1, -1]
         _ = try check(socketpair(AF_UNIX, type, 0, &ends))
         return (StreamSocket(ends[0]), StreamSocket(ends[1]))
-    }
-
-    /// Returns whether ``intercept(_:)`` has replaced the socket.
-    static func isIntercepted(_ descriptor: Int32) -> Bool { option(SO_DOMAIN, of: descriptor) == AF_UNIX }
-
-    /// Returns the numeric address that a socket is connected or connecting to, in the form that ``HostResolver`` uses.
-    static func peer(of descriptor: Int32) -> String? {
-        var address = sockaddr_storage()
-        // Unlike `getpeername`, this option works while the socket is connecting. It rejects a length that is too large.
-        let isIPv6 = option(SO_DOMAIN, of: descriptor) == AF_INET6
-        var length = socklen_t(isIPv6 ? MemoryLayout<sockaddr_in6>.size : MemoryLayout<sockaddr_in>.size)
-        guard getsockopt(descriptor, SOL_SOCKET, SO_PEERNAME, &address, &length) == 0 else { return nil }
-        return HostResolver.server(at: &address, length: length).map { "\($0.host):\($0.port)" }
     }
 
     /// The reason why connecting failed, or 0. Reading this property clears it.

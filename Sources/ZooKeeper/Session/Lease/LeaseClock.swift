@@ -146,7 +146,7 @@ package struct LeaseClock<Instant: InstantProtocol & Sendable>: Hashable, Sendab
 
     // MARK: Recording events
 
-    /// Records that at `instant` there was neither a connection nor a handshake.
+    /// Records that the handshake of the next connection had not been sent by `instant`.
     package mutating func recordNoConnection(at instant: Instant) {
         lastSeenDisconnected = max(lastSeenDisconnected ?? instant, instant)
     }

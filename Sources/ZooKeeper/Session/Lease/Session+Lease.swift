@@ -12,6 +12,9 @@ extension Session {
 
     package var leaseValidity: LeaseValidity { core.withLock { $0.lease.validity } }
 
+    /// The current silence, or `nil` if no heartbeat is waiting for a response on an established connection.
+    var silence: Silence? { core.withLock { $0.connectionStatus == .connected ? $0.lease.silence : nil } }
+
     /// Returns the instant until which the session is guaranteed to exist, or `nil` if no quorum write has established
     /// that yet.
     ///
@@ -45,15 +48,13 @@ extension Session {
 
     // MARK: The timer
 
-    /// Schedules the timer for the next renewal request, connection check or lease deadline, whichever is due first.
+    /// Schedules the timer for the next renewal request or lease deadline, whichever is due first.
     func scheduleRenewal(_ core: inout Core) {
         if case .ended = core.connectionStatus { return }
         let now = Uptime.now
-        var due =
-            core.connectionStatus == .connected
-            ? core.lease.nextRequestTime ?? now
-            : now + core.lease.intervals.connectionCheck
-        if let deadline = core.lease.deadline { due = min(due, max(deadline, now)) }
+        var next = core.connectionStatus == .connected ? core.lease.nextRequestTime ?? now : nil
+        if let deadline = core.lease.deadline { next = min(next ?? deadline, deadline) }
+        guard let due = next else { return }
         if let timer = core.lease.timer {
             guard due < timer.due else { return }
             TimerThread.shared.cancel(timer.id)
@@ -73,18 +74,10 @@ extension Session {
     /// - Parameter timer: The number of the timer that fired. A timer that was replaced just as it fired does nothing,
     ///   because it would otherwise schedule a second timer alongside its replacement.
     private func renewLease(_ timer: UInt64) {
-        // Read the clock before checking the connection, so that any handshake that starts after the check also starts
-        // after `now`. However, the C client sends its handshake just before it updates its state, and its thread may
-        // be preempted in between. A check therefore counts only if the next check also finds no connection.
         let now = Uptime.now
-        let hasNoConnection = transport.hasNoConnection
         let (ended, request) = core.withLock { core -> ([@Sendable (GrantEndReason) -> Void], RenewalRequest?) in
             guard core.lease.timer?.number == timer else { return ([], nil) }
             core.lease.timer = nil
-            if hasNoConnection, let last = core.lease.lastSeenDisconnected {
-                core.lease.clock.recordNoConnection(at: last)
-            }
-            core.lease.lastSeenDisconnected = hasNoConnection ? now : nil
             let ended = core.lease.endExpiredGrants(at: now)
             let request = core.connectionStatus == .connected ? nextRenewalRequest(at: now, &core) : nil
             scheduleRenewal(&core)
@@ -96,8 +89,9 @@ extension Session {
         case .heartbeat(let nodes, let unreadable):
             sendHeartbeat(for: nodes)
             if let unreadable { checkExistence(of: unreadable) }
-        case nil: break
+        case nil: return
         }
+        onRenewal?()
     }
 
     private func nextRenewalRequest(at now: Uptime, _ core: inout Core) -> RenewalRequest? {

@@ -24,15 +24,25 @@ extension Session {
         package var confirmedUntil: Uptime?
         /// The remaining lease time that a new grant requires.
         package var minimumRemaining: Duration
+        /// Whether heartbeats can extend the lease before it ends. After a long outage, it may have to be replaced first.
+        var isExtensible = true
 
         /// Returns whether enough lease time remains for a new grant. If not, the lease must be extended first.
         ///
         /// - Parameter confirmed: Whether the entire lease must be confirmed. The confirmed part of a provisional lease
         ///   can be so short that a single late heartbeat would let it expire.
         package func isValid(at now: Uptime, confirmed: Bool = false) -> Bool {
-            guard let until = validUntil, !confirmed || confirmedUntil == until else { return false }
+            guard let until = validUntil, isExtensible, !confirmed || confirmedUntil == until else { return false }
             return now + minimumRemaining < until
         }
+    }
+
+    /// A period without any response, during which a heartbeat is in flight.
+    struct Silence: Hashable, Sendable {
+        var start: Uptime
+        /// When the first holder must stop, if there is one.
+        var deadline: Uptime?
+        var timeout: Duration
     }
 
     /// A znode that the session checks in its heartbeats, because it holds a grant or is next in line for one.
@@ -74,8 +84,9 @@ extension Session {
         /// The time that must remain after the response to the latest quorum write for the lease to count as fresh. It
         /// covers the interval until the next heartbeat, a server pause, and the default stop margin.
         let freshness: Duration
-        /// The interval between checks of the connection state while the session is disconnected.
-        let connectionCheck: Duration
+        /// The longest gap between a request and the next response that a lease can bridge. The response must be relayed
+        /// and followed by two quorum writes before the lease that counts from the request reaches its stop margin.
+        let longestGap: Duration
 
         init(_ clock: LeaseClock<Uptime>, _ settings: LeaseSettings) {
             let timeout = clock.timeout
@@ -86,7 +97,7 @@ extension Session {
             confirmation = clock.writeSpacing * 1.05
             serverPause = timeout / 4
             freshness = period + serverPause + timeout / 20
-            connectionCheck = timeout / 20
+            longestGap = timeout - clock.relayAllowance - confirmation * 2 - stopMargin
         }
     }
 
@@ -105,8 +116,10 @@ extension Session {
         var lastRequestTime: Uptime?
         /// When the most recent heartbeat was requested.
         var lastHeartbeat: Uptime?
-        /// The time of the most recent connection check if it found no connection, or `nil` otherwise.
-        var lastSeenDisconnected: Uptime?
+        /// When the latest response arrived or the heartbeat in flight was sent, whichever is later.
+        var silenceStart = Uptime.origin
+        /// The start of the latest gap that exceeded ``LeaseIntervals/longestGap``.
+        private var gapStart: Uptime?
         var isHeartbeatInFlight = false
         /// The index of the znode at which the next heartbeat starts, when there are too many znodes for one heartbeat.
         var nextNodeIndex = 0
@@ -131,6 +144,12 @@ extension Session {
             // After a pause of the process, a queued response can be handled before the overdue timer. It must not
             // revive a lease that has expired, because the timer is about to end the grants that depend on it.
             if grantCount > 0, let until = clock.validUntil, until <= end { return }
+            // A request that waited for the connection has started before the floor.
+            if let floor = clock.floor, case let previous = max(floor, clock.activities.last?.start ?? floor),
+                end - previous > intervals.longestGap
+            {
+                gapStart = previous
+            }
             let minimum = grantCount > 0 ? .zero : intervals.minimumRemaining + intervals.confirmation
             clock.recordResponse(from: start, to: end, isQuorumWrite: isQuorumWrite, minimumRemaining: minimum)
         }
@@ -138,7 +157,14 @@ extension Session {
         var validity: LeaseValidity {
             LeaseValidity(
                 validUntil: clock.validUntil, confirmedUntil: clock.confirmedUntil,
-                minimumRemaining: intervals.minimumRemaining)
+                minimumRemaining: intervals.minimumRemaining,
+                isExtensible: gapStart.map { clock.base ?? $0 > $0 } ?? true)
+        }
+
+        var silence: Silence? {
+            guard isHeartbeatInFlight else { return nil }
+            let extraMargin = max(.zero, settings.minimumLeaseForHolder - intervals.stopMargin)
+            return Silence(start: silenceStart, deadline: deadline.map { $0 - extraMargin }, timeout: clock.timeout)
         }
 
         var anyParent: NodePath {
@@ -188,8 +214,9 @@ extension Session {
             lastRequestTime = now
             guard monitoredNodes.count > 0 else { return false }
             lastHeartbeat = now
-            defer { isHeartbeatInFlight = true }
-            return !isHeartbeatInFlight
+            guard !isHeartbeatInFlight else { return false }
+            (isHeartbeatInFlight, silenceStart) = (true, now)
+            return true
         }
 
         /// When the first holder must be notified to stop.

@@ -24,9 +24,6 @@ final class MemoryTransport: Transport {
         runtime.schedule { $0.add(client, as: number) }
     }
 
-    /// Always `false`, meaning "unknown", because the connection state is owned by another thread.
-    var hasNoConnection: Bool { false }
-
     func submit(_ request: Request, _ id: RequestID) -> TransportError? {
         if isClosed.withLock({ $0 }) { return TransportError(code: .closed, mayBeExecuted: false) }
         if !request.isSupportedByCClient { return TransportError(code: .unimplemented, mayBeExecuted: false) }

@@ -29,8 +29,6 @@ import Testing
             self.plan = plan
         }
 
-        var hasNoConnection: Bool { inner.hasNoConnection }
-
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {
             try inner.open(timeout: timeout, for: session)
         }

@@ -6,25 +6,6 @@ import Testing
 @testable import ZooKeeper
 
 @Suite(.lightweight) struct SessionLeaseTests {
-    /// A transport that never connects and counts how often its connection state is checked.
-    private final class DisconnectedTransport: Transport {
-        private let checks = Locked(0)
-        let wasCheckedThreeTimes = Promise<Void>()
-
-        var hasNoConnection: Bool {
-            let count = checks.withLock { checks in
-                checks += 1
-                return checks
-            }
-            if count == 3 { wasCheckedThreeTimes.resolve(()) }
-            return true
-        }
-
-        func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
-        func submit(_ request: Request, _ id: RequestID) -> TransportError? { nil }
-        func close() {}
-    }
-
     @Test func responseHandledAfterTheLeaseExpiredDoesNotKeepItsGrants() throws {
         let (start, timeout) = (Uptime.now, Duration.seconds(12))
         var lease = Session.LeaseRenewal(Session.LeaseSettings(), timeout: timeout)
@@ -44,15 +25,33 @@ import Testing
 
     /// Otherwise, a client that had to wait for its servers would lose its first lock soon after acquiring it, or would
     /// wait even though the lock is free.
-    @Test func timeBeforeFirstConnectionDoesNotShortenLease() async throws {
-        let (transport, timeout) = (DisconnectedTransport(), Duration.seconds(1))
+    @Test func timeBeforeFirstConnectionDoesNotShortenLease() throws {
+        let (transport, timeout) = (RecordingTransport(), Duration.seconds(1))
         let session = try Session(over: transport, timeout: timeout, logger: Logger(label: "test")) { _, _ in }
         let began = Uptime.now
-        await transport.wasCheckedThreeTimes.value()
+        session.recordHandshake(startedAt: began)
         session.connectionChanged(.connected(sessionID: 1, timeout: timeout, server: nil))
         let floor = session.core.withLock { $0.lease.clock.floor }
-        #expect(try #require(floor) > began)
+        #expect(try #require(floor) == began)
         session.end(.closed)
+    }
+
+    /// A lease that counts from before the outage can have enough time left for a grant, but not for its own renewal.
+    @Test(arguments: [true, false]) func lockThatIsGrantedAfterALongOutageIsKept(reconnects: Bool) {
+        for outage in stride(from: 0.5, to: 10, by: 0.25) {
+            for idle in [0.3, 1, 1.7] {
+                var session = LeaseRenewalSimulation(idleFor: 10 + idle)
+                if reconnects { session.reconnect(after: outage) } else { session.pauseServers(for: outage) }
+                let recovery = session.now
+                session.write()
+                session.addNode(isHeld: false)
+                while !session.canGrant, session.now < recovery + 6 { session.advance(for: 0.05) }
+                #expect(session.canGrant, "\(outage) s after \(idle) s")
+                session.addNode(isHeld: true)
+                session.advance(for: 24)
+                #expect(session.lossTime == nil, "\(outage) s after \(idle) s")
+            }
+        }
     }
 
     /// Otherwise, no heartbeat would renew the lease for a while, and the client would lose a lock whose znode it

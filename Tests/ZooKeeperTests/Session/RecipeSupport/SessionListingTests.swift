@@ -130,7 +130,6 @@ import Testing
         let session = Locked<Session?>(nil)
 
         func open(timeout: Duration, for session: Session) throws(ZooKeeperError) {}
-        var hasNoConnection: Bool { false }
         func close() {}
 
         func submit(_ request: Request, _ id: RequestID) -> TransportError? {

@@ -1,0 +1,141 @@
+/// Follows each attempt until it has connected or failed.
+extension ConnectionPolicy {
+    /// The pause between a failed attempt and the next one.
+    private static let retryDelay = Duration.milliseconds(40)
+    private static let maximumDials = 8
+
+    /// How long a healthy server may take to respond. TCP connections start a quarter of this time apart.
+    var baseLimit: Duration { min(max(urgentLimit ?? .seconds(1), .milliseconds(300)), .seconds(1)) }
+
+    /// The kernel repeats a connection request after one second, and ever more rarely afterwards. A new attempt
+    /// therefore notices sooner that the network has recovered.
+    private var dialLimit: Duration { max(.seconds(2), sessionTimeout / 6) }
+
+    /// The latest failure for each server since the last connection, including attempts that are overdue.
+    func failures(at now: Uptime) -> [ConnectionFailure] {
+        var failures = outcomes.failures
+        for (attempt, start) in dials where now - start >= baseLimit {
+            failures[attempt.target.route] = ConnectionFailure.timedOut.on(attempt.target.route)
+        }
+        if let handshake, handshake.stage == .waitingForKDC, now - handshake.lastProgress > .milliseconds(500) {
+            failures[handshake.attempt.target.route] = ConnectionFailure.silentKDC.on(handshake.attempt.target.route)
+        }
+        return failures.values.sorted { $0.route < $1.route }
+    }
+
+    // MARK: Progress
+
+    /// Records that a TCP connection is open.
+    mutating func recordDial(_ attempt: Attempt) {
+        guard removeDial(attempt) else { return }
+        opened.append(attempt)
+        // Do not keep a more promising server waiting for long.
+        if let current = handshake?.attempt.target, case let limit = baseLimit,
+            rotation.silenceCount(of: attempt.target) < rotation.silenceCount(of: current)
+        {
+            handshake?.limit = limit
+        }
+    }
+
+    mutating func beginHandshake(at now: Uptime) -> Attempt {
+        let attempt = opened.removeFirst()
+        // A server that was silent before may only be slow. Without a lease to keep, it is better to wait for it.
+        let growth = 1 << min(rotation.silenceCount(of: attempt.target) * (urgentLimit == nil ? 4 : 1), 12)
+        // The worker threads may all be waiting for the KDC still, in which case this attempt reports nothing.
+        let isBlocked = outcomes.failures.values.contains { $0.explanation == ConnectionFailure.silentKDC.explanation }
+        handshake = Handshake(
+            attempt: attempt, start: now, lastProgress: now, limit: baseLimit * growth,
+            stage: isBlocked ? .waitingForKDC : .negotiating)
+        return attempt
+    }
+
+    /// Gives the next round trip of a secure handshake the full time.
+    mutating func recordProgress(_ attempt: Attempt, stage: Stage? = nil, at now: Uptime) {
+        guard handshake?.attempt == attempt else { return }
+        handshake?.lastProgress = now
+        if let stage { handshake?.stage = stage }
+    }
+
+    // MARK: Failures
+
+    /// Records that an attempt or the established connection has failed.
+    mutating func recordFailure(_ attempt: Attempt, _ failure: ConnectionFailure, at now: Uptime) {
+        if connection == attempt { return leave(because: failure == .timedOut ? .timedOut : .closed) }
+        let stage = handshake?.attempt == attempt ? handshake.take()?.stage : nil
+        guard stage != nil || removeDial(attempt) else { return }
+        queuedActions.append(.close(attempt))
+        if stage == nil, outcomes.connectionCount == 0 { queuedActions.append(.checkSettings(attempt.target)) }
+        earliestDial = stage == nil ? min(earliestDial, now + Self.retryDelay) : now + Self.retryDelay
+        let isRepeated = failure.explanation != nil && outcomes.failures[attempt.target.route]?.explanation != nil
+        rotation.update(attempt.target) { [sessionTimeout] server in
+            server.failureCount += 1
+            // A timeout has been a sufficient pause.
+            guard failure != .timedOut else { return }
+            // The ensemble is probably electing a leader. Slow down if that takes long.
+            let pause = min(Self.retryDelay + sessionTimeout / (server.failureCount > 20 ? 30 : 60), .seconds(1))
+            server.retryTime = now + max(pause, isRepeated ? HandshakePolicy.retryDelay : .zero)
+        }
+        record(failure, of: attempt.target, renewedSession: stage == .authenticating, at: now)
+    }
+
+    /// Records the result of ``Action/checkSettings(_:)``.
+    mutating func recordInvalidSettings(for target: ServerTarget, _ failure: ConnectionFailure, at now: Uptime) {
+        if outcomes.connectionCount == 0 { record(failure, of: target, renewedSession: false, at: now) }
+    }
+
+    private mutating func record(
+        _ failure: ConnectionFailure, of target: ServerTarget, renewedSession: Bool, at now: Uptime
+    ) {
+        guard rejection == nil, rotation.targets.contains(target),
+            let code = outcomes.record(
+                failure.on(target.route), renewedSession: renewedSession, at: now,
+                untried: rotation.targets.map(\.route) + pendingNames.map { ServerRoute(name: $0) },
+                sessionTimeout: sessionTimeout)
+        else { return }
+        closeAttempts { _ in true }
+        rejection = ZooKeeperError(code, operation: "connect", detail: failures(at: now).summary)
+        queuedActions.append(.endSession(code))
+    }
+
+    /// Ends attempts without blaming their servers.
+    mutating func closeAttempts(where isClosed: (ServerTarget) -> Bool) {
+        for attempt in dials.map(\.attempt) + opened where isClosed(attempt.target) && removeDial(attempt) {
+            queuedActions.append(.close(attempt))
+        }
+        guard let attempt = handshake?.attempt, isClosed(attempt.target) else { return }
+        handshake = nil
+        queuedActions.append(.close(attempt))
+    }
+
+    /// Removes an attempt that has not started its handshake, and returns whether there was one.
+    private mutating func removeDial(_ attempt: Attempt) -> Bool {
+        dials.firstIndex { $0.attempt == attempt }.map { dials.remove(at: $0) } != nil
+            || opened.firstIndex(of: attempt).map { opened.remove(at: $0) } != nil
+    }
+
+    // MARK: Timeouts
+
+    /// When the next attempt times out.
+    var attemptDeadline: Uptime? {
+        [dials.first.map { $0.start + dialLimit }, handshake.map(deadline)].compactMap { $0 }.min()
+    }
+
+    private func deadline(of handshake: Handshake) -> Uptime {
+        min(handshake.lastProgress + handshake.limit, handshake.start + sessionTimeout * 2 / 3)
+    }
+
+    mutating func abandonOverdueAttempts(at now: Uptime) {
+        while let (attempt, start) = dials.first, now >= start + dialLimit || dials.count > Self.maximumDials {
+            recordFailure(attempt, .timedOut, at: now)
+        }
+        // A check this late means that the process was paused, not that the server is slow.
+        if let late = handshake, now > deadline(of: late) + late.limit / 2 { handshake?.lastProgress = now }
+        guard let overdue = handshake, now >= deadline(of: overdue) else { return }
+        let avoidedUntil = urgentLimit == nil ? now : now + baseLimit * 2
+        rotation.update(overdue.attempt.target) { server in
+            server.silenceCount += 1
+            server.avoidedUntil = avoidedUntil
+        }
+        recordFailure(overdue.attempt, overdue.stage == .waitingForKDC ? .silentKDC : .timedOut, at: now)
+    }
+}

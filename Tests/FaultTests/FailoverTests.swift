@@ -1,0 +1,148 @@
+import Glibc
+import TestSupport
+import Testing
+import ZooKeeperFaultKit
+import ZooKeeperLocks
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+
+extension FaultTests {
+    /// Holders with the default settings keep their locks while a working quorum is reachable. Each test uses all
+    /// transports of the build together. Set `FAULT_RUNS=10` for a thorough run.
+    @Suite(.startsIdleServers, .serialized, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct Failover {
+        private static let rounds = getenv("FAULT_RUNS").flatMap { Int(String(cString: $0)) } ?? 1
+
+        private static var settings: TestEnsemble.Configuration {
+            var settings = TestEnsemble.Configuration()
+            (settings.tickTime, settings.syncLimit) = (.seconds(2), 5)
+            return settings
+        }
+
+        @Test func holderLeavesAStalledProxy() async throws {
+            try await TestEnsemble.with(configuration: Self.settings) { ensemble in
+                try await FaultProxy.with(to: ensemble.members[0]) { proxy in
+                    for _ in 0..<Self.rounds {
+                        let others = ensemble.members.dropFirst().map(\.connectString)
+                        try await expectFailover(from: proxy.connectString, to: others) { await proxy.freeze() }
+                        await proxy.pass()
+                    }
+                }
+            }
+        }
+
+        @Test func holderReplacesAStalledConnectionToItsOnlyAddress() async throws {
+            try await TestServer.with(Self.settings.member) { server in
+                try await FaultProxy.with(to: server) { proxy in
+                    try await expectFailover(from: proxy.connectString, to: []) { await proxy.freeze(on: .open) }
+                }
+            }
+        }
+
+        @Test func holderLeavesAPausedFollower() async throws {
+            try await TestEnsemble.with(configuration: Self.settings) { ensemble in
+                for _ in 0..<Self.rounds {
+                    let (follower, others) = try await pickFollower(of: ensemble)
+                    try await expectFailover(from: follower.connectString, to: others) { try follower.pause() }
+                    try follower.resume()
+                }
+            }
+        }
+
+        @Test func holderLeavesAnIsolatedFollower() async throws {
+            try await PartitionableEnsemble.with(configuration: Self.settings) { links in
+                for _ in 0..<Self.rounds {
+                    let (follower, others) = try await pickFollower(of: links.ensemble)
+                    try await expectFailover(from: follower.connectString, to: others) { await links.isolate(follower) }
+                    await links.heal()
+                }
+            }
+        }
+
+        /// A server's first address is a proxy, which goes silent when the server stops. The name is missing until the
+        /// server is back.
+        @Test func holderSurvivesARollingRestartWithNewAddresses() async throws {
+            try await TestEnsemble.with(configuration: Self.settings) { ensemble in
+                for _ in 0..<Self.rounds {
+                    try await withProxies(to: ensemble.members[...]) { proxies in
+                        let names = NameRecords(proxies.map(\.connectString))
+                        try await FailoverHolders.with(names) { holders in
+                            for (index, member) in ensemble.members.enumerated().shuffled() {
+                                await proxies[index].freeze()
+                                names.set(index, to: nil)
+                                try await member.restart()
+                                names.set(index, to: member.connectString)
+                                try await holders.waitForRenewal()
+                            }
+                        }
+                    }
+                }
+            }
+        }
+
+        @Test func pauseOfAllServersMovesNoSession() async throws {
+            let (count, pause) = Self.rounds > 1 ? (100, 2.75) : (10, 2.25)
+            try await TestEnsemble.with(configuration: Self.settings) { ensemble in
+                let names = NameRecords(ensemble.members.map(\.connectString))
+                try await FailoverHolders.with(names, count: count) { holders in
+                    for member in ensemble.members { try member.pause() }
+                    try await Task.sleep(for: .seconds(pause))
+                    for member in ensemble.members { try member.resume() }
+                    for _ in 0..<2 { try await holders.waitForRenewal() }
+                    let probes = holders.clients.map { $0.keeper.failover.withLock { $0.probeCount } }
+                    print("\(count) clients opened \(probes.reduce(0, +)) probes during a pause of \(pause) s")
+                    #expect(probes.max() == 1)
+                    #expect(holders.clients.allSatisfy { $0.keeper.currentSession?.epoch == 1 })
+                }
+            }
+        }
+
+        @Test(arguments: ZooKeeperClient.TransportKind.built)
+        func leaseCountsFromTheHandshakeAfterAQuickReconnect(transport: ZooKeeperClient.TransportKind) async throws {
+            try await TestServer.with(Self.settings.member) { server in
+                try await FaultProxy.with(to: server) { proxy in
+                    var configuration = ZooKeeperClient.Configuration.quiet(proxy.connectString)
+                    (configuration.transport, configuration.clockDrift) = (transport, 0)
+                    try await ZooKeeperClient.with(configuration) { client in
+                        let (states, cut) = (client.states, ContinuousClock.now)
+                        await proxy.cut()
+                        _ = await first(of: states) { $0 == .suspended }
+                        let validUntil = try await client.lock("/lock").withLock { $0.validUntil }
+                        #expect(validUntil > cut + client.sessionTimeout)
+                    }
+                }
+            }
+        }
+
+        private func expectFailover(
+            from faulty: String, to others: [String], test: String = #function, after fault: () async throws -> Void
+        ) async throws {
+            // The other names appear later, so that the holders start on the faulty server.
+            let names = NameRecords([faulty] + others.map { _ in nil })
+            try await FailoverHolders.with(names, test: test) { holders in
+                for (index, address) in others.enumerated() { names.set(index + 1, to: address) }
+                for client in holders.clients { client.keeper.lookUpServers() }
+                try await fault()
+                for _ in 0..<2 { try await holders.waitForRenewal() }
+                await flushLog()
+                let moves = holders.log.all.filter { $0.hasPrefix("warning moved the session") && $0.contains(faulty) }
+                #expect(moves.count == holders.clients.count, "\(holders.log.all)")
+            }
+        }
+
+        private func pickFollower(of ensemble: TestEnsemble) async throws -> (TestServer, others: [String]) {
+            let follower = try #require(try await ensemble.followers().randomElement())
+            return (follower, ensemble.members.filter { $0 !== follower }.map(\.connectString))
+        }
+
+        private func withProxies(
+            to members: ArraySlice<TestServer>, after opened: [FaultProxy] = [],
+            _ body: @Sendable ([FaultProxy]) async throws -> Void
+        ) async throws {
+            guard let member = members.first else { return try await body(opened) }
+            try await FaultProxy.with(to: member) {
+                try await withProxies(to: members.dropFirst(), after: opened + [$0], body)
+            }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+import Testing
+
+@testable import ZooKeeper
+
+/// Times are in milliseconds since a heartbeat was sent.
+@Suite struct FailoverPolicyTests {
+    private struct Outcome: Equatable {
+        var probes: [Int] = []
+        var move: Int?
+    }
+
+    /// - Parameters:
+    ///   - responses: When the session's own server responds. The last response is that of the heartbeat.
+    ///   - commit: Returns when a commit that a probe sends at the given time completes, or `nil` if it fails.
+    private func run(available: Int = 3400, responses: [Int] = [8000], commit: (Int) -> Int? = { $0 + 10 }) -> Outcome {
+        func instant(_ time: Int) -> Uptime { .origin + .milliseconds(time) }
+        var (policy, outcome, now, pending) = (FailoverPolicy(jitter: 0), Outcome(), 0, Int?.none)
+        var isProbeOpen = false
+        while true {
+            let silence = Session.Silence(
+                start: instant(responses.last { $0 <= now } ?? 0), deadline: instant(available), timeout: .seconds(12))
+            let isSilent = outcome.move == nil && responses.contains { $0 > now }
+            switch policy.nextAction(at: instant(now), during: isSilent ? silence : nil) {
+            case .openProbe:
+                #expect(!isProbeOpen)
+                isProbeOpen = true
+                outcome.probes.append(now)
+                fallthrough
+            case .commitOnProbe:
+                pending = commit(now)
+                if pending == nil { policy.recordProbeFailure() }
+            case .closeProbe: (pending, isProbeOpen) = (nil, false)
+            case .move: outcome.move = now
+            case .wait(let due?):
+                now = min(max(now + 1, Int((due - .origin).milliseconds)), pending ?? .max)
+                if now == pending, pending.take() != nil { policy.recordCommit(at: instant(now)) }
+            case .wait(nil):
+                #expect(!isProbeOpen)
+                return outcome
+            }
+        }
+    }
+
+    @Test(arguments: [2200, 3400]) func stalledServerIsLeftAfterHalfOfTheAvailableTime(available: Int) {
+        #expect(run(available: available) == Outcome(probes: [available / 4], move: available / 2 + 20))
+    }
+
+    @Test func promptHeartbeatCausesNoProbe() { #expect(run(responses: [800]) == Outcome()) }
+
+    @Test func slowServerIsKept() { #expect(run(responses: [1700]).move == nil) }
+
+    @Test func backlogThatKeepsProducingResponsesCausesNoProbe() {
+        #expect(run(responses: Array(stride(from: 300, to: 6000, by: 300))) == Outcome())
+    }
+
+    @Test func pauseOfAllServersCausesOneProbeAndNoMoveEvenIfOursResumesLast() {
+        for pause in stride(from: 100, through: 7000, by: 50) {
+            #expect(run(responses: [pause + 800]) { max($0, pause) + 1 } == Outcome(probes: [850]), "\(pause)")
+        }
+    }
+
+    @Test func failedProbesAreRepeatedAtIntervals() {
+        #expect(run { $0 < 1500 ? nil : $0 + 10 } == Outcome(probes: [850, 1275, 1700], move: 2570))
+    }
+}
