@@ -36,6 +36,10 @@ extension SimulationTests {
             #expect(summary.outsideGuarantee <= 1 + summary.schedules / 1000)
             if profile == .shared { #expect(summary.watchesJoined > summary.schedules) }
             if profile == .alone { #expect(summary.grantsWithoutList > summary.schedules) }
+            for situation in FailoverSituation.allCases where profile == .failover {
+                print("  \(summary.situations[situation, default: 0]) \(situation.rawValue)")
+                #expect(summary.situations[situation] != nil, "there were no \(situation.rawValue)")
+            }
         }
 
         @Test func sameSeedProducesSameTrace() async {
@@ -54,6 +58,7 @@ extension Profile {
         switch self {
         case .crowd: Budget.isFull ? 1500 : 1
         case .permits: Budget.isFull ? 500 : 3
+        case .failover: Budget.isFull ? 1500 : 40
         default: Budget.isFull ? 1500 : 10
         }
     }

@@ -137,7 +137,7 @@ struct GroupWorld {
                 onlyIfAvailable: random.chance(10), policy: QueuePolicy(claim: .exclusive, pathIsTemporary: isKey))
             let id = contenders.count
             contenders.append(Contender(client: client, path: path, machine: machine))
-            let uuid = "00000000-0000-0000-0000-\(100_000_000_000 + id)"
+            let uuid = "\(10_000_000 + id)-0000-0000-0000-000000000000"
             let expectsEmptyQueue =
                 switch QueueAccess.Predictor(machine.policy) {
                 case .keyTable: clients[client].keys.expectsMissingPath(path)

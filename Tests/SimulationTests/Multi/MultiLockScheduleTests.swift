@@ -14,6 +14,8 @@ extension SimulationTests {
             case alone
             /// Contender znodes are readable only by the client that created them.
             case unreadable
+            /// Servers forward the writes of lost connections arbitrarily late.
+            case late
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
                 var random = SplitMix(seed: seed ^ 0xB0B)
@@ -27,9 +29,10 @@ extension SimulationTests {
                 setting.cancellations = random.below(4)
                 setting.tryLockPercent = random.chance(20) ? 50 : 0
                 setting.isPrivate = self == .unreadable
-                if [.network, .storm, .unreadable].contains(self) { setting.breaks = 1 + random.below(8) }
+                setting.hasLateWrites = self == .late
+                if [.network, .storm, .unreadable, .late].contains(self) { setting.breaks = 1 + random.below(8) }
                 if self == .expiry || self == .storm { setting.expiries = 1 + random.below(4) }
-                if self == .interference || self == .storm {
+                if [.interference, .storm, .late].contains(self) {
                     setting.deletions = 1 + random.below(4)
                     setting.pathRemovals = random.below(3)
                 }
@@ -59,6 +62,7 @@ extension SimulationTests {
             var bodies = 0
             var groupBodies = 0
             var struck = 0
+            var lateNodesRemoved = 0
             var grantsWithoutList = 0
             var groupGrantsWithoutList = 0
             var watchesJoined = 0
@@ -77,6 +81,7 @@ extension SimulationTests {
                     summary.bodies += world.bodies
                     summary.groupBodies += world.groupBodies
                     summary.struck += world.faultCount
+                    summary.lateNodesRemoved += world.lateNodesRemoved
                     summary.grantsWithoutList += world.grantsWithoutList
                     summary.watchesJoined += world.watchesJoined
                     summary.groupGrantsWithoutList += world.groupGrantsWithoutList
@@ -110,7 +115,7 @@ extension SimulationTests {
                 "several locks, \(profile.rawValue): seeds \(seeds), \(summary.schedules) schedules, \(summary.bodies) leases,",
                 "\(summary.groupBodies) of several locks, \(summary.grantsWithoutList) grants without a listing,",
                 "\(summary.groupGrantsWithoutList) of several locks, \(summary.watchesJoined) watches shared, \(summary.struck) faults injected,",
-                "\(ContinuousClock.now - start)"
+                "\(summary.lateNodesRemoved) late znodes removed, \(ContinuousClock.now - start)"
             )
             if let (seed, violation) = summary.failure {
                 Issue.record(
@@ -119,6 +124,7 @@ extension SimulationTests {
             }
             #expect(summary.groupBodies > summary.schedules)
             #expect(summary.watchesJoined > 0)
+            if profile == .late { #expect(summary.lateNodesRemoved > 0) }
             if profile == .alone { #expect(summary.groupGrantsWithoutList > summary.schedules / 2) }
         }
 

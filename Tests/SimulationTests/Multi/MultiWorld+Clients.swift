@@ -33,6 +33,7 @@ struct MultiClient {
     var watchSharers: [MultiWorld.WatchSharer] = []
     /// Writes sent on a lost connection that the leader may still execute.
     var stragglers: [MultiRequest] = []
+    var lateCreates = LateCreates<Void>()
     var lastZxid: Int64 = 0
     /// The fast-path state of each queue that this client has used without contention.
     var fastPaths: [NodePath: UncontendedFastPath] = [:]
@@ -53,7 +54,7 @@ extension MultiWorld {
         note("client \(number) has lost its connection")
         clients[number].isConnected = false
         // Writes that the server has forwarded are already in the log. The others may still reach the leader.
-        clients[number].stragglers = clients[number].toServer.filter(\.request.isWrite)
+        clients[number].stragglers += clients[number].toServer.filter(\.request.isWrite)
         (clients[number].toServer, clients[number].toClient) = ([], [])
         clients[number].watchedHere = []
         servers[number].pending = []
@@ -79,8 +80,9 @@ extension MultiWorld {
     mutating func reconnect(_ number: Int) {
         // Reconnecting revalidates the session with the leader, which then rejects requests forwarded by the old
         // server.
-        clients[number].stragglers = []
+        if !setting.hasLateWrites { clients[number].stragglers = [] }
         guard !clients[number].isExpired else { return endSession(number) }
+        checkLateCreates(number, .connected)
         note("client \(number) is connected again")
         if random.chance(50) { catchUp(number) }
         // A server rejects a client that has seen a newer zxid than its own, so it must catch up first.

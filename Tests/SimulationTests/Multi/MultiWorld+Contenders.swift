@@ -214,6 +214,7 @@ extension MultiWorld {
         case .reportExit(let departure, _): departed(actor, departure)
         case .awaitSession: enter(actor)
         case .reportOrphan(let name, let failure): report(.failure, "a\(actor) leaves \(name) behind: \(failure.code)")
+        case .abandonCreate(let prefix): abandonCreate(prefix, actor)
         case .end: ended(actor)
         default: break
         }
@@ -241,9 +242,17 @@ extension MultiWorld {
         case .reportExit(let departure, _, _): departed(actor, departure)
         case .awaitSession: enter(actor)
         case .reportOrphan(let node, let failure): report(.failure, "a\(actor) leaves \(node) behind: \(failure.code)")
+        case .abandonCreate(let prefix): abandonCreate(prefix, actor)
         case .end: ended(actor)
         case .notifyRevocation: break
         }
+    }
+
+    private mutating func abandonCreate(_ prefix: String, _ actor: Int) {
+        for path in actors[actor].paths {
+            checkLateCreates(actors[actor].client, .abandoned(path.appending(unchecked: prefix), ()))
+        }
+        if setting.hasLateWrites { abandonedPrefixes.append(prefix) }
     }
 
     private mutating func granted(_ actor: Int, _ nodes: [NodePath], _ czxid: Int64) {
@@ -286,7 +295,9 @@ extension MultiWorld {
         actors[actor].pauses = []
         let client = clients[actors[actor].client]
         let left = contenderNodes.filter { node in
-            ContenderName(String(node.name))?.belongs(to: World.uuid(actor, entry: actors[actor].entry)) == true
+            // The UUIDs of one entry differ only in their last digits.
+            node.name.hasPrefix("_c_\(World.uuid(actor, entry: actors[actor].entry).dropLast(12))")
+                && !abandonedPrefixes.contains(where: { node.name.hasPrefix($0) })
                 && tree.nodes[node]?.stat.ephemeralOwner == client.session && !client.isExpired
         }
         if !left.isEmpty { report(.leftover, "a\(actor) has ended, and \(left) still exist") }

@@ -53,6 +53,29 @@ extension MultiWorld {
     mutating func commitDelayedWrite(_ client: Int) {
         let clientRequest = clients[client].stragglers.removeFirst()
         commit(clientRequest, of: client, origin: nil)
+        // The old server has taken over the session, which eventually ends the current connection.
+        guard clients[client].isConnected else { return }
+        let earlier = clients[client].stragglers
+        dropConnection(client)
+        // Otherwise each late write could cause another, and the schedule would never end.
+        clients[client].stragglers = earlier
+    }
+
+    /// Runs a client's ``LateCreates`` directly against the leader's tree. ``World`` also models its messages.
+    mutating func checkLateCreates(_ client: Int, _ event: LateCreates<Void>.Event) {
+        guard setting.hasLateWrites else { return }
+        for action in clients[client].lateCreates.handle(event) {
+            switch action {
+            case .send(.children(let path, _)):
+                let names = tree.nodes[path]?.children.map { String($0.name) }.sorted() ?? []
+                checkLateCreates(client, .response(.success(.children(names, Stat()))))
+            case .send: checkLateCreates(client, .response(.success(.done)))
+            case .remove(let node, _):
+                lateNodesRemoved += 1
+                write(.delete(node, version: nil), session: clients[client].session, origin: nil)
+            case .startTimer, .reportOverflow: break
+            }
+        }
     }
 
     /// Discards the log entries that all servers have applied.

@@ -23,6 +23,8 @@ struct MultiWorld {
         /// The number of acquisition rounds per contender.
         var rounds = 2
         var breaks = 0
+        /// Whether the writes of a lost connection can still be executed after the client has reconnected.
+        var hasLateWrites = false
         var expiries = 0
         var cancellations = 0
         var deletions = 0
@@ -94,6 +96,10 @@ struct MultiWorld {
     var groupGrantsWithoutList = 0
     /// The number of faults injected.
     var faultCount = 0
+    /// The number of znodes that ``LateCreates`` has removed.
+    var lateNodesRemoved = 0
+    /// The name prefixes of the znodes that ``LateCreates`` is responsible for.
+    var abandonedPrefixes: [String] = []
     var violation: Violation?
     var lastConnection = 0
     /// The trace, which is recorded only when a run is replayed.
@@ -168,7 +174,11 @@ struct MultiWorld {
 
     private var candidateSteps: [Step] {
         mutating get {
-            let steps = steps
+            var steps = steps
+            if setting.hasLateWrites, random.chance(95) {
+                let others = steps.filter { if case .straggle = $0 { false } else { true } }
+                if !others.isEmpty { steps = others }
+            }
             guard setting.idlePercent > 0, random.chance(setting.idlePercent) else { return steps }
             let others = steps.filter { if case .enter = $0 { false } else { true } }
             return others.isEmpty ? steps : others
@@ -182,11 +192,7 @@ struct MultiWorld {
             if contender.isInBody { steps.append(.endBody(number)) }
         }
         for (number, actor) in actors.enumerated() where !actor.hasEnded {
-            for (index, pause) in actor.pauses.enumerated() {
-                // This pause is long enough to outlast any writes still in flight from a lost connection.
-                if pause.pause == .untilStaleRequestsExpire, !clients[actor.client].stragglers.isEmpty { continue }
-                steps.append(.pause(number, index))
-            }
+            for index in actor.pauses.indices { steps.append(.pause(number, index)) }
         }
         let mayWrite = log.count < setting.lag
         for (number, client) in clients.enumerated() {

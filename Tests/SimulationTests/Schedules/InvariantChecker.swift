@@ -34,6 +34,10 @@ struct InvariantChecker {
     /// The number of watches that were shared instead of requested.
     var watchesJoined = 0
     var sessionsEnded = 0
+    /// How often each situation has occurred.
+    var situations: [FailoverSituation: Int] = [:]
+    /// The name prefixes of the create requests that contenders have abandoned.
+    var abandonedPrefixes: [String] = []
     /// The number of times that conflicting contenders held valid leases simultaneously.
     var overlaps = 0
 
@@ -129,6 +133,7 @@ extension World {
     private mutating func checkNewNode(_ name: String, _ session: Int64) {
         note("\(name) was created")
         if ContenderName(name) == nil { checker.report("\(name) is not the name of a contender") }
+        if checker.abandonedPrefixes.contains(where: { name.hasPrefix($0) }) { recordLateCreate(name) }
         for contender in contenders where contender.hasEnded {
             guard let uuid = contender.uuids.last, ContenderName(name)?.belongs(to: uuid) == true else { continue }
             if clients[contender.client].session == session {

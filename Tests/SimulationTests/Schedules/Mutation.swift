@@ -28,6 +28,8 @@ enum Mutation: String, CaseIterable, Sendable {
     case vacancyFromBeforeTheReconnect
     case watchJoinedTooEarly
     case silenceTakenForNoNews
+    case lateCreateCheckedOnce
+    case lateHandshakeUnnoticed
 
     var injectedBugs: SimulationBugs {
         var rules = SimulationBugs()
@@ -58,6 +60,8 @@ enum Mutation: String, CaseIterable, Sendable {
         case .vacancyFromBeforeTheReconnect: rules.fastPath.trustsStaleWatch = true
         case .watchJoinedTooEarly: rules.joinsWatchesTooEarly = true
         case .silenceTakenForNoNews: rules.queue.treatsUnreadableNodeAsWatched = true
+        case .lateCreateCheckedOnce: rules.checksLateCreatesOnce = true
+        case .lateHandshakeUnnoticed: rules.skipsPeriodicWrite = true
         }
         return rules
     }
@@ -117,6 +121,9 @@ enum Mutation: String, CaseIterable, Sendable {
             setting.clientDelay = 1...30
             setting.memberDelay = 1...4
         case .silenceTakenForNoNews: setting.privateClients = setting.clients
+        case .lateCreateCheckedOnce, .lateHandshakeUnnoticed:
+            setting.addForwardingStalls()
+            setting.meanHoldTime = 50
         case .stringOrderAtTheWrap: setting.firstSequence = -4
         case .dataChangeGrants: setting.externalWrites = 300
         case .releaseRecordOfANonHead:
@@ -165,17 +172,18 @@ enum Mutation: String, CaseIterable, Sendable {
     var knownSeed: UInt64 {
         switch self {
         case .confirmedLeaseFromOneWrite: 88
-        case .noRelayAllowance: 86
-        case .grantFromBeforeTheReconnect: 22
-        case .adoptTheOldSessionsNode: 4
-        case .syncAsRecoveryFlush: 303
+        case .noRelayAllowance: 35
+        case .grantFromBeforeTheReconnect: 115
+        case .adoptTheOldSessionsNode: 31
+        case .syncAsRecoveryFlush: 243
         case .releaseRecordOfANonHead: 6
         case .newUUIDOnRetry: 15
         case .ownNodeNotChecked: 2
-        case .vacancyOfAnotherParent: 40
+        case .vacancyOfAnotherParent: 50
         case .vacancyBehindOtherReaders: 60
-        case .vacancyFromBeforeTheReconnect: 27
+        case .vacancyFromBeforeTheReconnect: 60
         case .watchJoinedTooEarly: 15
+        case .lateCreateCheckedOnce, .lateHandshakeUnnoticed: 3
         default: 1
         }
     }

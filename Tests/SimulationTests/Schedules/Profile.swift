@@ -25,6 +25,8 @@ enum Profile: String, CaseIterable, Sendable {
     case alone
     /// Some or all clients create contender znodes that other clients cannot read.
     case unreadable
+    /// Followers stall, their clients leave early, and old requests and handshakes reach the leader much later.
+    case failover
 
     func setting(seed: UInt64) -> Setting {
         var random = SplitMix(seed: seed ^ 0x5EED)
@@ -92,6 +94,16 @@ enum Profile: String, CaseIterable, Sendable {
             if random.chance(30) { setting.recipe = .semaphore(permits: 1 + random.below(3), most: 1) }
             setting.addFaults(&random)
             if random.chance(30) { setting.timeoutPercent = 60 }
+        case .failover:
+            setting.addForwardingStalls()
+            setting.contenders = 6 + random.below(7)
+            setting.clients = setting.contenders / (1 + random.below(2))
+            setting.confirmed = random.chance(20)
+            if random.chance(30) { setting.recipe = .readWrite(writers: 60, downgrades: 60) }
+            if random.chance(20) { setting.recipe = .semaphore(permits: 2, most: 2) }
+            if random.chance(30) { setting.pathRemovals = 500 }
+            if random.chance(20) { setting.throttled = 2 }
+            if often { (setting.partitions, setting.elections, setting.depositions) = (6000, 15_000, 15_000) }
         case .alone:
             setting.clients = 2 + random.below(2)
             setting.contenders = setting.clients * (6 + random.below(10))
@@ -114,6 +126,13 @@ enum Profile: String, CaseIterable, Sendable {
 }
 
 extension Setting {
+    /// Stalls followers while contenders arrive. Messages are fast, so that clients leave only servers with a fault.
+    mutating func addForwardingStalls() {
+        forwardingStalls = 400
+        meanArrivalTime = 4000
+        (clientDelay, memberDelay, reconnectDelay) = (1...10, 1...10, 10)
+    }
+
     /// Adds a mix of faults to two thirds of the schedules. The rest have no faults and instead check that grants are
     /// prompt.
     fileprivate mutating func addFaults(_ random: inout SplitMix) {

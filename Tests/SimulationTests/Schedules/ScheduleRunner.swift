@@ -13,6 +13,7 @@ struct ScheduleRunner: Sendable {
         /// The number of schedules that ended early because a provisional lease did not survive a stall.
         var outsideGuarantee = 0
         var sessionsEnded = 0
+        var situations: [FailoverSituation: Int] = [:]
         var failures: [Failure] = []
 
         mutating func add(_ other: Summary) {
@@ -22,6 +23,7 @@ struct ScheduleRunner: Sendable {
             watchesJoined += other.watchesJoined
             outsideGuarantee += other.outsideGuarantee
             sessionsEnded += other.sessionsEnded
+            situations.merge(other.situations, uniquingKeysWith: +)
             failures += other.failures
         }
     }
@@ -53,6 +55,7 @@ struct ScheduleRunner: Sendable {
             summary.watchesJoined += world.checker.watchesJoined
             if world.checker.isOutsideGuarantee { summary.outsideGuarantee += 1 }
             summary.sessionsEnded += world.checker.sessionsEnded
+            summary.situations.merge(world.checker.situations, uniquingKeysWith: +)
             guard !world.checker.violations.isEmpty else { continue }
             summary.failures.append(Failure(seed: seed, violations: world.checker.violations))
             if stopsAtFirst { break }

@@ -73,6 +73,9 @@ struct Setting: Hashable, Sendable {
     /// The minimum length of a partition. A partition shorter than the sync limit heals before any member leaves the
     /// quorum, and is called a stall.
     var shortestPartition: Int64 = 0
+    /// A follower stops forwarding its clients' requests, and often their handshakes. This also makes clients leave a
+    /// silent server early.
+    var forwardingStalls: Int64?
     var crashes: Int64?
     var crashLength: Int64 = 2000
     /// The leader steps down, and another is elected.

@@ -184,10 +184,10 @@ extension World {
             let length: Int64 =
                 switch pause {
                 case .backOff(let attempt): min(1000, 10 << Int64(min(attempt, 7)))
-                case .untilStaleRequestsExpire: clients[client].timeout / 3
                 case .untilNextQuorumWrite: clients[client].timeout / 12
                 }
             eventQueue.add(.paused(contender: number, entry: entry, step: step), at: now + length)
+        case .abandonCreate(let prefix): abandonCreate(prefix, number)
         case .awaitSession: enter(number)
         case .end:
             contenders[number].isObserving = false

@@ -18,6 +18,7 @@ extension World {
             case .externalWrite: setting.externalWrites
             case .deletion: setting.deletions
             case .pathRemoval: setting.pathRemovals
+            case .forwardingStall: setting.forwardingStalls
             }
         if let mean { eventQueue.add(.fault(fault), at: now + random.waiting(mean: 2 * mean)) }
     }
@@ -60,6 +61,7 @@ extension World {
             for member in members where member != leader { model.stopServing(member) }
             runElections(again: false)
             eventQueue.add(.heal(.partition, leader), at: now + random.waiting(mean: setting.partitionLength))
+        case .forwardingStall: stallFollower()
         case .abandonment:
             let number = random.below(clients.count)
             if clients[number].session != 0 { endSession(number) }
@@ -108,7 +110,10 @@ extension World {
         note("no more faults")
         faultsStopped = true
         model.heal()
-        for member in model.members.keys.sorted() { model.restart(member) }
+        for member in model.members.keys.sorted() {
+            model.restart(member)
+            for queue in ForwardingQueue.allCases { model.resume(queue, of: member) }
+        }
         for number in clients.indices { clients[number].frozenUntil = 0 }
     }
 

@@ -26,6 +26,8 @@ struct Client {
         /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
+        case lateCreates(client: Int, session: Int64)
+        case lateRemoval(client: Int, session: Int64)
         case proof(of: [String])
 
         var isProof: Bool { if case .proof = self { true } else { false } }
@@ -75,6 +77,11 @@ struct Client {
     var lastRenewal: Int64 = 0
     var frozenUntil: Int64 = 0
     var attempts = 0
+    var lateCreates = LateCreates<Void>()
+    /// The member that the client most recently left early, until it returns there.
+    var abandonedMember: MemberID?
+    /// Whether the client has left a member early and has not completed a quorum write since.
+    var isMoving = false
 
     init(number: Int, _ setting: Setting, rules: SimulationBugs) {
         self.number = number
@@ -216,6 +223,8 @@ extension World {
         let parked = clients[number].parked
         clients[number].parked = []
         for request in parked { send(request, number) }
+        countReturn(number, connection)
+        if !injectedBugs.checksLateCreatesOnce { postToLateCreates(number, .connected) }
         for contender in attached(to: number) { post(contender, .connected, of: contenders[contender].entry) }
     }
 
@@ -240,6 +249,8 @@ extension World {
         {
             handleMissingNode(index, of: provenNodes, number)
         }
+        if request.request.isWrite, result.code == nil { countCompletedMove(number) }
+        completeLateCreatesRequest(request, result.mapError { RequestFailure($0.code) })
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
             clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)
@@ -278,6 +289,7 @@ extension World {
     }
 
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
+        completeLateCreatesRequest(request, .failure(RequestFailure(code)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
         }
@@ -316,6 +328,7 @@ extension World {
         if client.link == .down { clients[number].lease.recordNoConnection(at: SimulatedInstant(now)) }
         let silenceLimit = client.link.isConnected ? 2 * client.timeout / 3 : client.timeout / 3
         if client.link != .down, now - client.lastReceived > silenceLimit { dropConnection(number) }
+        leaveSilentServer(number)
         expireRequests(number)
         guard clients[number].link.isConnected else { return }
         let hasProvenNode = contenders.contains { $0.client == number && $0.machine.heartbeatNode != nil }

@@ -17,6 +17,8 @@ struct World {
         case giveUp(contender: Int)
         case bodyEnds(contender: Int)
         case downgrade(contender: Int)
+        case lateCreatesTimer(client: Int, session: Int64)
+        case resume(ForwardingQueue, MemberID)
         case runElections
         case fault(Fault)
         case heal(Fault, MemberID)
@@ -24,7 +26,7 @@ struct World {
 
     enum Fault: Int, Hashable, CaseIterable {
         case breakConnection, freeze, partition, crash, election, deposition, abandonment, deletion, externalWrite,
-            pathRemoval
+            pathRemoval, forwardingStall
     }
 
     let setting: Setting
@@ -122,6 +124,8 @@ struct World {
         }
         guard !checker.isDecided else { return }
         stopFaults()
+        // Let the requests that were still stalled arrive.
+        if setting.forwardingStalls != nil { advance(to: now + setting.tick) }
         // Allow time for waiters to take turns and for abandoned sessions to expire.
         let end = now + 40 * setting.timeout + Int64(setting.contenders) * 4 * (setting.meanHoldTime + setting.timeout)
         while now < end, !checker.isDecided, !isFinished { advance(to: now + setting.tick) }
@@ -219,6 +223,7 @@ struct World {
                     "member \(from.number) reported to member \(to.number) the active sessions \(sessions.map { $0 & 0xFFFF }.sorted())"
                 )
             }
+            countLateMessage(on: link)
             guard let packet = model.deliver(link), case .toClient(let connection) = link else { return }
             if let client = client(on: connection) {
                 receive(packet, client)
@@ -234,6 +239,9 @@ struct World {
         case .giveUp(let contender): giveUp(contender)
         case .bodyEnds(let contender): endBody(contender)
         case .downgrade(let contender): downgrade(contender)
+        case .lateCreatesTimer(let client, let session):
+            if clients[client].session == session { postToLateCreates(client, .timerFired) }
+        case .resume(let queue, let member): resume(queue, of: member)
         case .runElections: runElections()
         case .fault(let fault): inject(fault)
         case .heal(let fault, let member): heal(fault, member)
@@ -258,6 +266,10 @@ struct SimulationBugs: Hashable, Sendable {
     var downgradesInTwoSteps = false
     /// A watch is treated as set while its request is still pending.
     var joinsWatchesTooEarly = false
+    /// An abandoned create request is checked once, and not again after each reconnect.
+    var checksLateCreatesOnce = false
+    /// An idle session sends no writes, and so does not notice that a late handshake has moved it.
+    var skipsPeriodicWrite = false
 }
 
 /// A human-readable log of a run, for diagnosing a failure.

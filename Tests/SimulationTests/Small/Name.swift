@@ -9,6 +9,8 @@ struct Name: Hashable {
     var sequence: UInt8
     /// The requested access: 0 for exclusive, 1 for read, 2 for write and 2 + k for k permits.
     var claim: UInt8 = 0
+    /// The number of create requests that the entry has abandoned, which is the last digit of its UUID.
+    var retries: UInt8 = 0
 
     /// A placeholder for the list of children, used for child watches.
     static let children = Name(contender: .max, entry: 0, sequence: 0)
@@ -24,7 +26,8 @@ struct Name: Hashable {
             guard end > 0 else { return .children }
             return Name(
                 contender: digit(3), entry: digit(4),
-                sequence: digit(end - 3) &* 100 &+ digit(end - 2) &* 10 &+ digit(end - 1), claim: Self.claim(bytes))
+                sequence: digit(end - 3) &* 100 &+ digit(end - 2) &* 10 &+ digit(end - 1), claim: Self.claim(bytes),
+                retries: digit(34))
         }
     }
 
@@ -38,12 +41,10 @@ struct Name: Hashable {
         }
     }
 
-    static func claim(ofPrefix prefix: String) -> UInt8 {
-        var prefix = prefix
-        return prefix.withUTF8(claim)
-    }
+    static func retries(ofUUID uuid: String) -> UInt8 { (uuid.utf8.last ?? 0) &- UInt8(ascii: "0") }
 
-    init(contender: UInt8, entry: UInt8, sequence: UInt8, claim: UInt8 = 0) {
+    init(contender: UInt8, entry: UInt8, sequence: UInt8, claim: UInt8 = 0, retries: UInt8 = 0) {
+        self.retries = retries
         (self.contender, self.entry, self.sequence, self.claim) = (contender, entry, sequence, claim)
     }
 
@@ -66,6 +67,7 @@ struct Name: Hashable {
     /// The name as a string. The strings are precomputed because the search needs them millions of times.
     var string: String {
         guard contender != .max else { return self == .children ? "" : "lock" }
-        return Self.strings[Int(claim) * 2560 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]
+        let string = Self.strings[Int(claim) * 2560 + Int(contender) * 640 + Int(entry) * 64 + Int(sequence)]
+        return retries == 0 ? string : "\(string.prefix(34))\(retries)\(string.dropFirst(35))"
     }
 }

@@ -175,10 +175,7 @@ extension SmallWorld {
             for other in observers(of: client) where other != number { post(other, .predecessorYielded(own.name)) }
         case .pause(let pause, let step):
             // Drop older pauses. They would fire with a stale step and have the same effect as this one.
-            contenders[number].pauses.removeAll {
-                $0.pause != .untilStaleRequestsExpire && pause != .untilStaleRequestsExpire
-            }
-            contenders[number].pauses.append((step, pause))
+            contenders[number].pauses = [(step, pause)]
         case .awaitSession: enter(number)
         case .notifyDowngrade(.success(let own)): contenders[number].own = own
         case .reportExit(let departure, _):

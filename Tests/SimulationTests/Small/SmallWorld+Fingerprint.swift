@@ -46,6 +46,7 @@ extension SmallWorld {
         if name.claim > 0 { hash.add(0xC000 | UInt64(name.claim)) }
         let contender = contenders[Int(name.contender)]
         let age = contender.entry &- name.entry
+        if age == 0, name.retries != Name.retries(ofUUID: contender.machine.uuid) { hash.add(0xD000) }
         let number = UInt64(tree.nextSequence &- name.sequence)
         if let viewer = hash.viewer {
             hash.add(

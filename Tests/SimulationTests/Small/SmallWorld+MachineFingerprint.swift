@@ -20,7 +20,6 @@ extension SmallWorld {
             one.add(step == machine.step)
             switch pause {
             case .backOff: one.add(1)
-            case .untilStaleRequestsExpire: one.add(2)
             case .untilNextQuorumWrite: one.add(3)
             }
             pauses &+= one.value
@@ -46,7 +45,6 @@ extension SmallWorld {
         }
         hash.add(machine.hasReportedExit)
         hash.add(machine.hasWaited)
-        hash.add(machine.mayHaveTwoNodes)
         if fastPathRules != nil {
             hash.add(machine.expectsEmptyQueue)
             if let name = machine.firstNode?.string { add(name, to: &hash) } else { hash.add(1) }
@@ -108,8 +106,8 @@ extension SmallWorld {
         case .held(let own, let isLost):
             hash.add(isLost ? 9 : 10)
             add(own, to: &hash)
-        case .recovering(let passed, let listed, let isSecondLook):
-            hash.add(isSecondLook ? 11 : 12)
+        case .recovering(let passed, let listed):
+            hash.add(12)
             add(passed?.map { .done }, to: &hash)
             add(listed?.map { .names($0.contenders.map(\.string)) }, to: &hash)
         case .adopting(let name, let queue):
@@ -141,7 +139,7 @@ extension SmallWorld {
         case .verify(let own):
             hash.add(4)
             add(own, to: &hash)
-        case .recover(let isSecondLook): hash.add(isSecondLook ? 5 : 6)
+        case .recover: hash.add(6)
         case .adopt(let name, let queue):
             hash.add(7)
             add(name, to: &hash)

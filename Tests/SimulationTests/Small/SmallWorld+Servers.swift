@@ -20,10 +20,8 @@ extension SmallWorld {
         case .ofMachine(.create(let prefix)):
             guard tree.hasParent else { return reject(.noNode) }
             zxid += 1
-            let claim = Name.claim(ofPrefix: prefix)
-            let name = Name(
-                contender: clientRequest.contender, entry: clientRequest.entry, sequence: tree.nextSequence,
-                claim: claim)
+            var name = Name(prefix)
+            name.sequence = tree.nextSequence
             append(.create(.init(name: name, czxid: zxid, session: clients[client].session)), origin: origin)
             let contender = contenders[Int(clientRequest.contender)]
             if contender.hasEnded, contender.entry == clientRequest.entry, !contender.isLost {

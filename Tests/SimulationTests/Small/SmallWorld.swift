@@ -138,11 +138,7 @@ struct SmallWorld {
             if !contender.hasEntered { steps.append(.enter(number)) }
             if contender.isInBody { steps.append(.endBody(number)) }
             if !contender.unconfirmedWatches.isEmpty { steps.append(.confirmWatch(number)) }
-            for (index, pause) in contender.pauses.enumerated() {
-                // This pause is long enough to outlast any writes still in flight from a lost connection.
-                if pause.pause == .untilStaleRequestsExpire, !clients[contender.client].stragglers.isEmpty { continue }
-                steps.append(.pause(number, index))
-            }
+            for index in contender.pauses.indices { steps.append(.pause(number, index)) }
         }
         let mayWrite = log.count < lag
         for (index, client) in clients.enumerated() {

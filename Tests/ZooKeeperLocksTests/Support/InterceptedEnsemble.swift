@@ -13,6 +13,8 @@ struct InterceptedEnsemble {
             case reject(ZooKeeperError.Code)
             /// Holds this request and all later ones until ``resume()``.
             case pause
+            /// Reports an unknown outcome without forwarding the request.
+            case lose
         }
 
         private struct State {
@@ -38,6 +40,7 @@ struct InterceptedEnsemble {
         fileprivate func submit(_ request: Request, _ forward: @escaping @Sendable () -> Void) -> TransportError? {
             let verdict = state.withLock { $0.rule }(request)
             if case .reject(let code) = verdict { return TransportError(code: code, mayBeExecuted: false) }
+            if case .lose = verdict { return TransportError(code: .connectionLost, mayBeExecuted: true) }
             state.withLock { state in
                 if case .pause = verdict, state.held == nil { state.held = [] }
                 if state.held == nil { forward() } else { state.held?.append((request, forward)) }
@@ -74,10 +77,17 @@ struct InterceptedEnsemble {
 
     private let runtime: MemoryRuntime
 
-    init() {
+    /// - Parameter tick: The tick time in milliseconds.
+    init(tick: Int64 = 30_000) {
         var model = EnsembleModel.Configuration()
-        model.tick = 30_000
+        model.tick = tick
         runtime = MemoryRuntime(model)
+    }
+
+    /// Replaces the client's connection with a new one.
+    func reconnect(_ client: ZooKeeperClient) async {
+        let session = client.sessionID ?? 0
+        _ = await runtime.value { $0.disconnect(session) && $0.reconnect(session) }
     }
 
     func with(

@@ -10,7 +10,7 @@ import Locking
 /// ``EphemeralLedger``.
 extension Session {
     /// With their default settings, the servers accept 2,097,102 bytes of paths. The difference leaves room for the
-    /// duplicate znode that a contender can briefly have after a lost response.
+    /// znodes that abandoned create requests can briefly add.
     static let defaultEphemeralLimit = 2_080_000
 
     /// Returns the number of bytes that an ephemeral znode at `path` counts towards the limit.

@@ -38,7 +38,6 @@ extension MachineDriver {
         let length: Duration =
             switch pause {
             case .backOff(let attempt): min(.seconds(1), .milliseconds(10) * (1 << min(attempt, 7)))
-            case .untilStaleRequestsExpire: timeout / 3
             case .untilNextQuorumWrite: timeout / 12
             }
         TimerThread.shared.schedule(at: .now + length) { [self] in post(event, of: entry) }
@@ -56,6 +55,20 @@ extension MachineDriver {
         QueuePosition(
             node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
             ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) })
+    }
+
+    /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all.
+    func abandonCreate(_ prefix: String, _ entry: Entry?) {
+        guard let session = entry?.session else { return }
+        let (logger, isKey) = (client.configuration.logger, configuration.keyedParent != nil)
+        for path in paths {
+            session.abandonCreate(of: path.appending(unchecked: prefix), logger: logger) { node in
+                session.deleteInBackground(node, logger: logger) {
+                    guard isKey else { return }
+                    session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
+                }
+            }
+        }
     }
 
     func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {

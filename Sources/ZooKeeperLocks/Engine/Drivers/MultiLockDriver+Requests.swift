@@ -26,7 +26,8 @@ extension MultiLockDriver {
         case .remove(let node): submit(.remove(node), entry)
         case .inQueue(let queue, let action):
             if let queueRequest = QueueMachine.QueueRequest(action) { send(queueRequest, in: queue, entry) }
-        case .pause, .grant, .lose, .notifyRevocation, .reportExit, .awaitSession, .reportOrphan, .end: break
+        case .pause, .grant, .lose, .notifyRevocation, .reportExit, .awaitSession, .abandonCreate, .reportOrphan, .end:
+            break
         }
     }
 

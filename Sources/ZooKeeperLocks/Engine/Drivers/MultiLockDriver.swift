@@ -124,6 +124,7 @@ final class MultiLockDriver: MachineDriver {
         case .awaitSession:
             unpinPaths()
             enterQueue()
+        case .abandonCreate(let prefix): abandonCreate(prefix, entry)
         case .reportOrphan(let node, let failure): reportOrphan(node.name, in: paths[node.queue], failure, entry)
         case .end:
             unpinPaths()

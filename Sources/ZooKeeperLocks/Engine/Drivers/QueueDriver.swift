@@ -125,6 +125,7 @@ final class QueueDriver: MachineDriver {
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
         case .awaitSession: enterQueue()
+        case .abandonCreate(let prefix): abandonCreate(prefix, entry)
         case .reportOrphan(let name, let failure): reportOrphan(name, in: path, failure, entry)
         case .reportTouchFailure(let name, let failure):
             client.configuration.logger.report(

@@ -23,6 +23,13 @@ enum RandomUUID {
         }
     }
 
+    /// Returns another UUID in the same format, by incrementing the last twelve digits. State machines use this because
+    /// they have no source of randomness.
+    static func successor(of uuid: String) -> String {
+        let next = (UInt64(uuid.suffix(12), radix: 16) ?? 0) + 1
+        return String(uuid.dropLast(12)) + String(next | 1 << 48, radix: 16).dropFirst()
+    }
+
     /// Formats the two 64-bit halves as a UUID, overwriting the version and variant bits.
     static func text(_ first: UInt64, _ last: UInt64) -> String {
         let (first, last) = (first & ~0xf000 | 0x4000, last & ~(0b11 << 62) | 0b10 << 62)

@@ -4,7 +4,8 @@ import ZooKeeper
 
 /// Releases one item. Retries after connection loss until the item is free or the session has ended.
 struct ClaimRemoval: Sendable {
-    var client: ZooKeeperClient
+    var logger: Logger
+    var requestTimeout: Duration
     var session: Session
     var paths: ClaimPaths
     /// The version of the record.
@@ -13,9 +14,10 @@ struct ClaimRemoval: Sendable {
     var cleanly: Bool
     /// The item's fencing token, or `nil` if the response to the claim was lost.
     var token: FencingToken?
-    /// Whether to repeat the removal later if the marker is missing. A claim whose response was lost may still reach
-    /// the server.
-    var retriesIfMarkerIsMissing = false
+    /// Whether the outcome of the claim is unknown, so that a missing marker may still be created.
+    var claimMayArriveLate = false
+    /// The number of writes to an orphaned claim whose outcome is unknown.
+    var lostWrites: Int32 = 0
     /// How often the record could not be deleted because it had another child.
     var blockedAttempts = 0
 
@@ -45,8 +47,15 @@ struct ClaimRemoval: Sendable {
         submit(paths.release(version, cleanly: cleanly), done)
     }
 
+    /// Releases the item if a server executes its abandoned claim after all.
+    func startIfClaimArrives() {
+        var removal = self
+        removal.claimMayArriveLate = false
+        session.abandonCreate(of: paths.marker, logger: logger) { [removal] _ in removal.start() }
+    }
+
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        let deadline = ContinuousClock.now + requestTimeout
         session.submitCounted(.commit(operations), deadline: deadline) { result in
             if case .failure(let failure) = result { return handleFailure(failure, operations, done) }
             operations.count == 1 ? removeOrphanedClaim(done) : done()
@@ -58,10 +67,8 @@ struct ClaimRemoval: Sendable {
     ) {
         switch (failure.code, failure.failedOperation) {
         case (.noNode, 0):
-            guard retriesIfMarkerIsMissing else { return removeOrphanedClaim(done) }
-            var second = self
-            second.retriesIfMarkerIsMissing = false
-            TimerThread.shared.schedule(at: .now + session.timeout / 3) { [second] in second.start() }
+            guard claimMayArriveLate else { return removeOrphanedClaim(done) }
+            startIfClaimArrives()
             done()
         // The claim was deleted manually, and another owner may have claimed the item since. Retry without deleting the
         // claim.
@@ -80,7 +87,7 @@ struct ClaimRemoval: Sendable {
             TimerThread.shared.schedule(at: .now + .milliseconds(100)) { submit(operations, done) }
         default:
             if !failure.isTransient {
-                client.configuration.logger.report(
+                logger.report(
                     .error, "failed to release a claimed item; it remains claimed until the session ends",
                     metadata: ["zookeeper.lock.node": "\(paths.claim)", "zookeeper.lock.error": "\(failure.code)"])
             }
@@ -92,21 +99,35 @@ struct ClaimRemoval: Sendable {
 extension ClaimRemoval {
     /// Deletes the claim if its record or marker was deleted or changed manually. The claim would otherwise block the
     /// item until the session ends.
+    ///
+    /// The delete may be executed late, when another worker has claimed the item, and no marker is left to guard it. It
+    /// therefore requires a version that the other claim cannot have: a claim starts at version 0, and each of our lost
+    /// writes can raise it by one.
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
-        let deadline = ContinuousClock.now + client.configuration.requestTimeout
-        @Sendable func ended(_ result: RequestResult) {
+        let deadline = ContinuousClock.now + requestTimeout
+        @Sendable func ended(_ result: RequestResult, retry: ClaimRemoval) {
             guard case .failure(let failure) = result, failure.isTransient || failure.outcomeIsUnknown else {
                 return done()
             }
             if case .ended = session.connectionStatus { return done() }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { start(done) }
+            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { retry.start(done) }
         }
         session.submit(.exists(paths.claim, watch: nil), deadline: deadline) { result in
-            guard case .success(.stat(let stat)) = result else { return ended(result) }
+            guard case .success(.stat(let stat)) = result else { return ended(result, retry: self) }
             // Delete only our own claim. Usually an earlier attempt deleted all three znodes, but its response was
             // lost.
             guard stat.czxid == token?.rawValue else { return done() }
-            session.submitCounted(.delete(paths.claim, version: nil), deadline: deadline) { ended($0) }
+            let isDelete = stat.version > lostWrites
+            let request: Request =
+                isDelete ? .delete(paths.claim, version: stat.version) : .set(paths.claim, data: [], version: nil)
+            session.submitCounted(request, deadline: deadline) { result in
+                guard case .failure(let failure) = result, failure.code != .badVersion else {
+                    return removeOrphanedClaim(done)
+                }
+                var next = self
+                if failure.outcomeIsUnknown, !isDelete { next.lostWrites += 1 }
+                ended(result, retry: next)
+            }
         }
     }
 }

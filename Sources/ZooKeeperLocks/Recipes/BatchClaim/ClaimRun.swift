@@ -32,6 +32,8 @@ final class ClaimRun: Sendable {
     private let record: [UInt8]
     /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
     private let marker = RandomUUID.next()
+    /// The names that replace `marker` for the items whose earlier claim was abandoned.
+    private let newMarkers = Locked<[Int: String]>([:])
     private let core: Locked<Core>
     private let outcome = Promise<Outcome>()
 
@@ -97,7 +99,7 @@ final class ClaimRun: Sendable {
     }
 
     private func paths(_ index: Int) -> ClaimPaths {
-        ClaimPaths(recipe.path, item: items[index], marker: marker)
+        ClaimPaths(recipe.path, item: items[index], marker: newMarkers.withLock { $0[index] } ?? marker)
     }
 
     private func send(_ operation: ItemClaim.Operation, _ index: Int) {
@@ -148,6 +150,7 @@ final class ClaimRun: Sendable {
             case end(RequestFailure, ClaimRemoval?)
             /// The run has ended, so the item is no longer needed.
             case release(ClaimRemoval)
+            case restart(abandoning: ClaimRemoval)
             case nothing
         }
         let next = core.withLock { core -> Next in
@@ -170,6 +173,9 @@ final class ClaimRun: Sendable {
                     "\(paths(index).record) contains data that is not a claim record and was not overwritten; "
                     + "delete that znode or use another path"
                 return .end(RequestFailure(.invalidArgument, detail: detail), nil)
+            case .notExecuted:
+                core.claims[index] = ItemClaim()
+                return .restart(abandoning: removal(of: paths(index), attempt: claim.attempt, zxid: nil))
             case .taken:
                 core.claims[index] = nil
                 core.round.recordTaken(index)
@@ -198,6 +204,10 @@ final class ClaimRun: Sendable {
             removal?.start()
             end(failure)
         case .release(let removal): removal.start()
+        case .restart(let removal):
+            removal.startIfClaimArrives()
+            newMarkers.withLock { $0[index] = RandomUUID.next() }
+            send(.first, index)
         case .nothing: break
         }
     }
@@ -210,16 +220,17 @@ final class ClaimRun: Sendable {
         }
         guard claim.outcomeIsUnknown else { return nil }
         var removal = removal(of: paths(index), attempt: claim.attempt, zxid: nil)
-        removal.retriesIfMarkerIsMissing = true
+        removal.claimMayArriveLate = true
         return removal
     }
 
     /// Returns the removal for a claim on which no work was started. The record is kept if an earlier owner left the
     /// item unfinished.
     private func removal(of paths: ClaimPaths, attempt: Int, zxid: Int64?) -> ClaimRemoval {
-        ClaimRemoval(
-            client: recipe.client, session: session, paths: paths, version: Int32(attempt), cleanly: attempt == 1,
-            token: zxid.map { FencingToken(rawValue: $0) })
+        let configuration = recipe.client.configuration
+        return ClaimRemoval(
+            logger: configuration.logger, requestTimeout: configuration.requestTimeout, session: session, paths: paths,
+            version: Int32(attempt), cleanly: attempt == 1, token: zxid.map { FencingToken(rawValue: $0) })
     }
 
     /// Fails the run and releases all claimed items. Claims that are still in flight are released when their responses

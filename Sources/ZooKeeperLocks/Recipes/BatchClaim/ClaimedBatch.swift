@@ -248,7 +248,8 @@ public final class ClaimedBatch: Sendable {
 
     func removal(of index: Int, cleanly: Bool) -> ClaimRemoval {
         ClaimRemoval(
-            client: recipe.client, session: session, paths: claimed[index].paths,
+            logger: recipe.client.configuration.logger, requestTimeout: recipe.client.configuration.requestTimeout,
+            session: session, paths: claimed[index].paths,
             version: Int32(items[index].attempt), cleanly: cleanly, token: items[index].fencingToken)
     }
 }

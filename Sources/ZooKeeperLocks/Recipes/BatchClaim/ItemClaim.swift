@@ -9,8 +9,7 @@ struct ItemClaim: Sendable {
         case next(after: Int32)
         case createParents
         case readRecord
-        /// Check whether our marker exists. The check is sent as a write, so the outcome of every earlier request is
-        /// final when its response arrives.
+        /// Check whether our marker exists. The check is a write; see ``QueueMachine/Action/flush(step:)``.
         case check
         /// Read the record written by the transaction that created our marker.
         case readOwnRecord
@@ -31,6 +30,8 @@ struct ItemClaim: Sendable {
         /// - Parameter previous: The previous owner, if it did not release the item cleanly.
         case obtained(zxid: Int64, attempt: Int, previous: Owner?)
         case taken
+        /// The claim whose response was lost has not been executed. Abandon it, and start again with another marker.
+        case notExecuted
         /// The record's znode contains another application's data.
         case foreign
         case failed(RequestFailure)
@@ -41,8 +42,6 @@ struct ItemClaim: Sendable {
     private(set) var outcomeIsUnknown = false
     /// The attempt number that the most recent claim request has if it succeeds.
     private(set) var attempt = 1
-    /// Whether a claim on the item is known to exist. It may be our own.
-    private var isTaken = false
     private var previous: Owner?
     private var parentCreations = 0
 
@@ -57,7 +56,7 @@ struct ItemClaim: Sendable {
             return send(.first)
         case (.readRecord, .record(let data, let stat)):
             // If a marker exists, its owner also holds the claim.
-            guard stat.numChildren == 0 else { return taken() }
+            guard stat.numChildren == 0 else { return .taken }
             previous = Owner(data)
             guard previous != nil || data.isEmpty else { return .foreign }
             return send(.next(after: stat.version))
@@ -80,18 +79,10 @@ struct ItemClaim: Sendable {
         return .send(operation)
     }
 
-    private mutating func taken() -> Step {
-        guard outcomeIsUnknown else { return .taken }
-        isTaken = true
-        return send(.check)
-    }
-
     private mutating func failed(_ failure: RequestFailure) -> Step {
         switch operation {
         case .first, .next: claimFailed(failure)
-        case .check where failure.code == .noNode:
-            // The check is a write, so any request whose response was lost has a final outcome by now.
-            isTaken ? .taken : send(.first)
+        case .check where failure.code == .noNode: .notExecuted
         case .readRecord where failure.code == .noNode: send(.first)
         default: retryIfTransient(failure)
         }
@@ -99,7 +90,7 @@ struct ItemClaim: Sendable {
 
     private mutating func claimFailed(_ failure: RequestFailure) -> Step {
         switch (failure.code, failure.failedOperation) {
-        case (.nodeExists, 0): return taken()
+        case (.nodeExists, 0): return .taken
         case (.nodeExists, 1): return send(.readRecord)
         // Another owner claimed the item first, and its attempt has already ended.
         case (.badVersion, _): return send(.readRecord)
@@ -109,9 +100,8 @@ struct ItemClaim: Sendable {
             return send(.createParents)
         default: break
         }
-        if failure.outcomeIsUnknown { outcomeIsUnknown = true }
-        guard outcomeIsUnknown, failure.code == .connectionLost else { return retryIfTransient(failure) }
-        return send(.check)
+        if failure.outcomeIsUnknown { (outcomeIsUnknown, operation) = (true, .check) }
+        return retryIfTransient(failure)
     }
 
     private func retryIfTransient(_ failure: RequestFailure) -> Step {

@@ -45,7 +45,7 @@ extension EnsembleModel {
         for (other, connection) in connections
         where other != id && connection.session == session && connection.member == member { close(other) }
         if let leader = members[member]?.leader {
-            send(.revalidate(session: session, connection: id), from: member, to: leader)
+            enqueue(.revalidate(session: session, connection: id), in: .handshakes, from: member, to: leader)
         } else {
             let timeout = revalidate(session, for: member)
             finishConnecting(id, session: session, timeout: timeout)
@@ -83,7 +83,7 @@ extension EnsembleModel {
             connections[id]?.pending.append(.inFlight(number: number))
             let origin = LoggedChange.Origin(connection: id, number: number)
             if let leader = members[connection.member]?.leader {
-                send(.sync(origin), from: connection.member, to: leader)
+                enqueue(.sync(origin), in: .requests, from: connection.member, to: leader)
             } else {
                 sync(origin, for: connection.member)
             }
@@ -99,10 +99,15 @@ extension EnsembleModel {
             session: session, request: request, identities: connection.identities,
             origin: LoggedChange.Origin(connection: id, number: number))
         if let leader = members[connection.member]?.leader {
-            send(.request(forwarded), from: connection.member, to: leader)
+            enqueue(.request(forwarded), in: .requests, from: connection.member, to: leader)
         } else {
             propose(forwarded, from: connection.member)
         }
+    }
+
+    private mutating func enqueue(_ message: PeerMessage, in queue: ForwardingQueue, from: MemberID, to: MemberID) {
+        guard members[from]?.stalled[queue] != nil else { return send(message, from: from, to: to) }
+        members[from]?.stalled[queue]?.append(message)
     }
 
     /// Responds to the reads that are not queued behind a pending write, using the state that the member has applied.

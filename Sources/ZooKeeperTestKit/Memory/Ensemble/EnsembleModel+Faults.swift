@@ -36,6 +36,7 @@ extension EnsembleModel {
         members[member]?.role = .looking
         members[member]?.touched = []
         members[member]?.delayedPingResponses = []
+        members[member]?.stalled = [:]
         for other in members.keys { unlink(member, other) }
         for (id, connection) in connections.sorted(by: { $0.key < $1.key }) where connection.member == member {
             close(id)
@@ -45,6 +46,20 @@ extension EnsembleModel {
             guard other != member, canReach(other, member) else { continue }
             if members[other]?.leader == member { stopServing(other) }
             withLeadership(of: other) { $0.followers[member] = nil }
+        }
+    }
+
+    /// Makes a follower keep the messages in one of its queues, even after their connections have closed. It still
+    /// responds to the leader, so it remains in the ensemble for any length of time.
+    package mutating func stall(_ queue: ForwardingQueue, of member: MemberID) {
+        guard members[member]?.leader != nil, members[member]?.stalled[queue] == nil else { return }
+        members[member]?.stalled[queue] = []
+    }
+
+    /// Ends a stall, and forwards the messages that have accumulated.
+    package mutating func resume(_ queue: ForwardingQueue, of member: MemberID) {
+        for message in members[member]?.stalled.removeValue(forKey: queue) ?? [] {
+            send(message, from: member, to: leader(of: member))
         }
     }
 

@@ -26,6 +26,8 @@ package struct Member: Hashable, Sendable {
     /// The sessions that have contacted this member since the leader's last ping.
     package internal(set) var touched: Set<Int64> = []
     var delayedPingResponses: [DelayedPingResponse] = []
+    /// The messages for the leader that are stuck in each stalled queue of a follower.
+    var stalled: [ForwardingQueue: [PeerMessage]] = [:]
 
     /// The zxid of the last transaction in the member's log.
     package var lastLogged: Int64 { proposed.last?.zxid ?? tree.lastZxid }
@@ -44,6 +46,11 @@ package struct Member: Hashable, Sendable {
         case .looking, .down: false
         }
     }
+}
+
+/// A follower's route from its clients to the leader. Each keeps its order, but one can overtake the other.
+package enum ForwardingQueue: Hashable, CaseIterable, Sendable {
+    case handshakes, requests
 }
 
 /// The state that only a leader has.

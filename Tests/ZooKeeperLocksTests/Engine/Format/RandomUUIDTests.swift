@@ -26,4 +26,9 @@ import Testing
         #expect(Set(uuids.map { $0.suffix(17) }).count == uuids.count)
         #expect(uuids.allSatisfy { ContenderName(ContenderName.prefix(uuid: $0) + "0000000001")?.uuid == $0 })
     }
+
+    @Test func successorKeepsTheFormat() {
+        #expect(RandomUUID.successor(of: "abcd-00000000000f") == "abcd-000000000010")
+        #expect(RandomUUID.successor(of: "abcdffffffffffff") == "abcd000000000000")
+    }
 }

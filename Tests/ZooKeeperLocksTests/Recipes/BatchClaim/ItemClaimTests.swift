@@ -89,13 +89,11 @@ import ZooKeeper
         expect(claim.handle(.record([], Self.stat(version: 1, marks: 1))), obtained: 7, attempt: 1)
     }
 
-    @Test func claimThatWasNotAppliedIsRetried() {
+    @Test func claimThatWasNotAppliedIsNotRepeatedWithTheSameMarker() {
         var claim = ItemClaim()
         expect(claim.handle(.failed(Self.lost)), sends: .check)
-        expect(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))), sends: .first)
-        // The existing claim may be our own, created by the request whose response was lost.
-        expect(claim.handle(Self.exists(0)), sends: .check)
-        expectTaken(claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0))))
+        let verdict = claim.handle(.failed(RequestFailure(.noNode, failedOperation: 0)))
+        if case .notExecuted = verdict {} else { Issue.record("\(verdict)") }
     }
 
     @Test func unsentClaimIsRetriedWithoutCheck() {

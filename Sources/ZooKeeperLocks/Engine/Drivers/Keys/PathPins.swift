@@ -10,11 +10,10 @@ import ZooKeeper
 final class PathPins: Sendable {
     private static let maximumAttempts = 20
 
-    private let name = "_p_" + RandomUUID.next()
     private let lockQueue: LockQueue
     private let session: Session
-    /// The pins that may exist, or `nil` once they are being removed.
-    private let pins = Locked<Set<NodePath>?>([])
+    /// The pin of each path, or `nil` once they are being removed.
+    private let pins = Locked<[NodePath: NodePath]?>([:])
 
     init(for lockQueue: LockQueue, in session: Session) {
         (self.lockQueue, self.session) = (lockQueue, session)
@@ -26,15 +25,16 @@ final class PathPins: Sendable {
     /// other failure, the entry transaction either succeeds without the pin or reports the cause itself.
     func pin(_ path: NodePath, attempt: Int = 1, completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void)
     {
-        guard pins.withLock({ $0 != nil }) else { return completion(.success(())) }
-        let (node, acl) = (path.appending(unchecked: name), lockQueue.configuration.acl)
+        guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
+        let (node, acl) = (path.appending(unchecked: "_p_" + RandomUUID.next()), lockQueue.configuration.acl)
         if attempt > 1 {
             let request = Request.create(path, data: ParentData.empty, mode: .container, acl: acl)
             session.submit(request, deadline: deadline) { _ in }
         }
         session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
             [self] result in
-            if case .failure(let failure) = result, !failure.outcomeIsUnknown {
+            if case .failure(let failure) = result {
+                if failure.outcomeIsUnknown { abandon(node) }
                 if failure.code == .tooManyEphemeralNodes {
                     let cause = "other clients keep deleting the paths, so each one needs a second, temporary znode; "
                     return completion(.failure(RequestFailure(failure.code, detail: cause + failure.detail)))
@@ -42,20 +42,27 @@ final class PathPins: Sendable {
                 guard failure.code == .noNode, attempt < Self.maximumAttempts else { return completion(.success(())) }
                 return pin(path, attempt: attempt + 1, completion: completion)
             }
-            if pins.withLock({ $0?.insert(node) == nil }) { remove(node) }
+            let isNeeded = pins.withLock { pins in
+                if pins?[path] == nil { pins?[path] = node }
+                return pins?[path] == node
+            }
+            if !isNeeded { remove(node) }
             completion(.success(()))
         }
     }
 
     /// Deletes the pins, and any that are still being created.
     func removeAll() {
-        for node in pins.withLock({ $0.take() }) ?? [] { remove(node) }
+        guard let nodes = pins.withLock({ $0.take() }) else { return }
+        for node in nodes.values { remove(node) }
     }
 
     private func remove(_ node: NodePath) {
-        session.submitCounted(.delete(node, version: nil), deadline: deadline) { [self] result in
-            guard case .failure(let failure) = result, failure.code.isTransient else { return }
-            TimerThread.shared.schedule(at: .now + .milliseconds(100)) { [self] in remove(node) }
-        }
+        session.deleteInBackground(node, logger: lockQueue.client.configuration.logger)
+    }
+
+    private func abandon(_ node: NodePath) {
+        let logger = lockQueue.client.configuration.logger
+        session.abandonCreate(of: node, logger: logger) { [session] in session.deleteInBackground($0, logger: logger) }
     }
 }

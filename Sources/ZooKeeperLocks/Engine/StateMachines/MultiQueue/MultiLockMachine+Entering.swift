@@ -43,9 +43,9 @@ extension MultiLockMachine {
             update(&listings)
             transition(to: .entering(created: created, listings))
             handleCreateResult()
-        case .recovering(let flushed, var listings, let isSecondCheck):
+        case .recovering(let flushed, var listings):
             update(&listings)
-            transition(to: .recovering(flushed: flushed, listings, isSecondCheck: isSecondCheck))
+            transition(to: .recovering(flushed: flushed, listings))
             handleRecoveryResult()
         default:
             break
@@ -60,7 +60,8 @@ extension MultiLockMachine {
         case .success(let entered):
             handleEntered(entered, listings)
         case .failure(let failure) where failure.outcomeIsUnknown:
-            begin(.recover(isSecondCheck: false))
+            isCreateUnresolved = true
+            begin(.recover)
         case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
@@ -114,9 +115,9 @@ extension MultiLockMachine {
                 leaving: names)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             // Recover with new listings, because those from the lost connection may be out of date.
-            retryLater(.recover(isSecondCheck: false))
+            retryLater(.recover)
         case .failure(let failure) where failure.code == .noNode:
-            begin(.recover(isSecondCheck: false))
+            begin(.recover)
         case .failure(let failure):
             fail(failure, "exists", leaving: names)
         }
@@ -129,8 +130,8 @@ extension MultiLockMachine {
         case .success(let other):
             exitReason = layout.map { .stripeLayoutMismatch(expected: $0, found: other) }
             leave(nodes(named: names))
-        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: false))
-        case .failure(let failure) where failure.code == .noNode: begin(.recover(isSecondCheck: false))
+        case .failure(let failure) where failure.isTransient: retryLater(.recover)
+        case .failure(let failure) where failure.code == .noNode: begin(.recover)
         case .failure(let failure): fail(failure, "get", leaving: names)
         }
     }
@@ -148,18 +149,18 @@ extension MultiLockMachine {
     // MARK: Recovering from a lost response
 
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
-        guard case .recovering(_, let listings, let isSecondCheck) = phase else { return }
-        transition(to: .recovering(flushed: result, listings, isSecondCheck: isSecondCheck))
+        guard case .recovering(_, let listings) = phase else { return }
+        transition(to: .recovering(flushed: result, listings))
         handleRecoveryResult()
     }
 
     private mutating func handleRecoveryResult() {
-        guard case .recovering(let flushed?, let listings, let isSecondCheck) = phase, let listed = listings.all else {
+        guard case .recovering(let flushed?, let listings) = phase, let listed = listings.all else {
             return
         }
         // A permanent error also completes the flush, because a quorum agrees on it as on any other write.
         if case .failure(let failure) = flushed, failure.isTransient {
-            return retryLater(.recover(isSecondCheck: isSecondCheck))
+            return retryLater(.recover)
         }
         var found: [Node] = []
         for (queue, result) in listed.enumerated() {
@@ -169,7 +170,7 @@ extension MultiLockMachine {
                     .map { Node(queue: queue, name: $0) }
             case .failure(let failure) where failure.code == .noNode: break
             case .failure(let failure) where failure.isTransient:
-                return retryLater(.recover(isSecondCheck: isSecondCheck))
+                return retryLater(.recover)
             case .failure(let failure):
                 let prefix = policy.prefix(uuid: uuid)
                 actions.append(.reportOrphan(Node(queue: queue, name: prefix), failure))
@@ -178,16 +179,14 @@ extension MultiLockMachine {
             }
         }
         attempts = 0
-        handleRecoveryResult(found, listings, isSecondCheck)
+        handleRecoveryResult(found, listings)
     }
 
-    private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings, _ isSecondCheck: Bool) {
-        if exitReason != nil {
-            guard found.isEmpty, !isSecondCheck else { return leave(found) }
-            transition(to: .delayed(.recover(isSecondCheck: true)))
-            return pause(.untilStaleRequestsExpire)
-        }
-        if found.isEmpty { return begin(.enter) }
+    private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings) {
+        if found.isEmpty, isCreateUnresolved { actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid))) }
+        isCreateUnresolved = false
+        if exitReason != nil { return leave(found) }
+        if found.isEmpty { return reenter() }
         // Exactly one znode in each queue means that the transaction succeeded and that its znodes are intact.
         guard found.map(\.queue) == Array(0..<count) else { return leave(found, isReturning: true) }
         handleEntered(Entered(names: found.map(\.name)), listings)

@@ -70,7 +70,7 @@ extension MultiLockMachine {
                 if isHeld { actions.append(.notifyRevocation(request)) }
             case .list, .listAndWatch, .watch, .readParent, .pause, .notifyPosition:
                 actions.append(.inQueue(queue, action))
-            case .create, .createParents, .flush, .readNode:
+            case .create, .createParents, .flush, .abandonCreate, .readNode:
                 if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
             case .touch, .replace, .notifyDowngrade, .verify, .delete, .yield, .reportExit, .awaitSession,
                 .reportOrphan, .reportTouchFailure, .end:
@@ -95,8 +95,8 @@ extension MultiLockMachine {
             exitQueue = queue
             return leave(nodes)
         }
-        // A znode is missing or has a duplicate. Find the remaining znodes, delete them and enter all queues again.
-        if hasLostPosition { return begin(.recover(isSecondCheck: false)) }
+        // A znode is missing. Find the remaining znodes, delete them and enter all queues again.
+        if hasLostPosition { return begin(.recover) }
         guard case .waiting = phase, heads.count == count else { return }
         // In queues where the contender became the head earlier, its znode must be watched in the current connection.
         // Otherwise the znode could have been deleted unnoticed.
@@ -119,7 +119,7 @@ extension MultiLockMachine {
             transition(to: .delayed(.verify))
             pause(.untilNextQuorumWrite)
         case .failure(let failure) where failure.code == .noNode:
-            begin(.recover(isSecondCheck: false))
+            begin(.recover)
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             retryLater(.verify)
         case .failure(let failure):
@@ -237,11 +237,10 @@ extension MultiLockMachine {
             exitReason = reason
             leave(names.enumerated().map { Node(queue: $0, name: $1) })
         case .idle, .betweenSessions, .creatingParents, .awaitingRetry(.enter), .awaitingRetry(.createParents),
-            .delayed(.enter),
-            .delayed(.createParents):
+            .delayed:
             exitReason = reason
             finish()
-        case .entering, .recovering, .awaitingRetry(.recover), .delayed(.recover), .leaving(isReturning: true):
+        case .entering, .recovering, .awaitingRetry(.recover), .leaving(isReturning: true):
             // Znodes may exist, but that is not known until the response arrives.
             exitReason = reason
             if !isConnected { reportExit() }
@@ -327,7 +326,7 @@ extension MultiLockMachine {
 
     private mutating func finishIfClean() {
         guard case .leaving(let isReturning) = phase, pendingDeletes.isEmpty else { return }
-        isReturning && exitReason == nil ? begin(.enter) : finish()
+        isReturning && exitReason == nil ? reenter() : finish()
     }
 
     // MARK: End

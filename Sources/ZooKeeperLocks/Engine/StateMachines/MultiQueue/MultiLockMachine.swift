@@ -69,6 +69,8 @@ struct MultiLockMachine: Sendable {
         case readCzxid(Node, step: Int)
         /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
+        /// Leave an entry transaction that has not been executed to ``LateCreates``.
+        case abandonCreate(prefix: String)
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case verify([Node], step: Int)
         /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the
@@ -91,7 +93,7 @@ struct MultiLockMachine: Sendable {
     enum Step: Hashable, Sendable {
         case enter
         case createParents
-        case recover(isSecondCheck: Bool)
+        case recover
         case verify
     }
 
@@ -117,7 +119,7 @@ struct MultiLockMachine: Sendable {
         case entering(created: Result<Entered, RequestFailure>?, Listings)
         case creatingParents([Result<Void, RequestFailure>?])
         case readingCzxid(names: [String], Listings)
-        case recovering(flushed: Result<Void, RequestFailure>?, Listings, isSecondCheck: Bool)
+        case recovering(flushed: Result<Void, RequestFailure>?, Listings)
         /// The contender is waiting in all queues. See ``queues``.
         case waiting
         /// The contender is at the head of all queues, but needs a quorum write because too little of the lease remains
@@ -140,6 +142,8 @@ struct MultiLockMachine: Sendable {
     let policy: QueuePolicy
     private(set) var phase = Phase.idle
     var uuid = ""
+    /// Whether the response to the entry transaction was lost, and the recovery has not finished.
+    var isCreateUnresolved = false
     /// Whether the contender enters without listing the queues. No listings are needed if the create response shows
     /// that the contender is first.
     var expectsEmptyQueue = false
@@ -229,21 +233,28 @@ struct MultiLockMachine: Sendable {
         switch next {
         case .enter:
             resetQueues()
+            isCreateUnresolved = false
             transition(to: .entering(created: nil, emptyListings))
             actions.append(.create(uuid: uuid))
             requestListings()
         case .createParents:
             transition(to: .creatingParents(Array(repeating: nil, count: count)))
             actions.append(.createParents(step: step))
-        case .recover(let isSecondCheck):
+        case .recover:
             resetQueues()
-            transition(to: .recovering(flushed: nil, emptyListings, isSecondCheck: isSecondCheck))
+            transition(to: .recovering(flushed: nil, emptyListings))
             actions.append(.flush(step: step))
             requestListings()
         case .verify:
             transition(to: .verifying)
             actions.append(.verify(nodes, step: step))
         }
+    }
+
+    /// Enters the queues with another UUID, so that no late request of the previous entry can affect the new znodes.
+    mutating func reenter() {
+        uuid = RandomUUID.successor(of: uuid)
+        begin(.enter)
     }
 
     private var emptyListings: Listings {

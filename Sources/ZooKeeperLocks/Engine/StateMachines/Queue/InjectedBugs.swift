@@ -19,7 +19,7 @@ struct InjectedBugs: Hashable, Sendable {
     /// Bug: records a contender that stops waiting as the last head, although other contenders may still be ahead of
     /// it.
     var recordsWaiterAsLastHead = false
-    /// Bug: retries a create request with a new UUID, although the previous request may have succeeded.
+    /// Bug: retries a create request with a new UUID without checking whether the previous request succeeded.
     var changesUUIDOnRetry = false
     /// Bug: ignores the deletion of the contender's own znode.
     var ignoresOwnNode = false

@@ -30,8 +30,7 @@ struct QueueListing: Sendable, ExpressibleByArrayLiteral {
     /// The contenders with sequence number 0, which include the znodes that reserve permits. See ``PermitReserve``.
     var numberedZero: ArraySlice<ContenderName> { contenders.prefix { $0.sequence.rawValue == 0 } }
 
-    /// Returns the znodes of the contender with the given `uuid`, in the order of ``contenders``. There can be several
-    /// if the contender created its znode again after a lost response.
+    /// Returns the znodes of the contender with the given `uuid`, in the order of ``contenders``.
     func contenders(of uuid: String) -> [ContenderName] {
         index?.contenders(of: uuid, in: contenders) ?? contenders.filter { $0.belongs(to: uuid) }
     }

@@ -12,7 +12,6 @@ extension QueueMachine {
         }
         guard exitReason == nil else { return finish() }
         self.uuid = uuid
-        mayHaveTwoNodes = false
         self.isConnected = isConnected
         // A semaphore must read its parent anyway, so it does not use the fast path.
         self.expectsEmptyQueue = expectsEmptyQueue && !policy.isSemaphore
@@ -25,8 +24,6 @@ extension QueueMachine {
         guard case .idle = phase else { return }
         self.uuid = uuid
         self.isConnected = isConnected
-        // The caller does not say whether a duplicate znode exists, so check the listing for one.
-        mayHaveTwoNodes = true
         handleListing(own, listed)
     }
 
@@ -80,8 +77,8 @@ extension QueueMachine {
             handleCreateResult()
         case .listing(let own):
             handleListing(own, result)
-        case .recovering(let flushed, _, let isSecondCheck):
-            transition(to: .recovering(flushed: flushed, listed: result, isSecondCheck: isSecondCheck))
+        case .recovering(let flushed, _):
+            transition(to: .recovering(flushed: flushed, listed: result))
             handleRecoveryResult()
         default:
             break
@@ -98,7 +95,7 @@ extension QueueMachine {
                 if case .success(let queue) = listed {
                     let ownName = ContenderName(own.name)
                     lastKnownPosition =
-                        QueueView(queue, own: ownName, uuid: nil, policy: policy, injectedBugs: injectedBugs)?.summary
+                        QueueView(queue, own: ownName, policy: policy, injectedBugs: injectedBugs)?.summary
                 }
                 return leave(own)
             }
@@ -107,8 +104,7 @@ extension QueueMachine {
             uuid = uuid.dropLast() + (uuid.last == "0" ? "1" : "0")
             begin(.enter)
         case .failure(let failure) where failure.outcomeIsUnknown:
-            mayHaveTwoNodes = true
-            begin(.recover(isSecondCheck: false))
+            begin(.recover)
         case .failure where exitReason != nil:
             finish()
         case .failure(let failure) where failure.code == .noNode:
@@ -175,24 +171,13 @@ extension QueueMachine {
                 return leave(own)
             }
         }
-        let duplicateUUID = mayHaveTwoNodes || injectedBugs.adoptsNodesOfOldSessions ? uuid : nil
-        guard let view = QueueView(queue, own: ownName, uuid: duplicateUUID, policy: policy, injectedBugs: injectedBugs)
-        else {
+        guard let view = QueueView(queue, own: ownName, policy: policy, injectedBugs: injectedBugs) else {
             // Another client deleted our znode, and the contenders behind it have moved up.
             return begin(.enter)
         }
         lastKnownPosition = view.summary
         let isFirst = view.ahead == 0 || injectedBugs.assumesEveryHolderIsFirst && view.grantCondition == .now
         if isFirst, !policy.isSemaphore { firstNode = ownName }
-        if isPartOfMultiLock, view.earlierDuplicate != nil || !view.laterDuplicates.isEmpty {
-            return reportPositionLost()
-        }
-        if let earlier = view.earlierDuplicate {
-            // The first create request succeeded after all, and its znode is further ahead in the queue.
-            remove(own.name)
-            return begin(.adopt(name: earlier.string, queue: queue))
-        }
-        for duplicate in view.laterDuplicates { remove(duplicate.string) }
         actions.append(.notifyPosition(own, view))
         if case .now = view.grantCondition {
             if policy.isSemaphore, view.hasFollowers, !injectedBugs.skipsTouch { touch = .due }
@@ -236,26 +221,26 @@ extension RequestFailure {
 
 /// Determines whether the contender's znode exists after the response to its create request was lost.
 ///
-/// The contender first sends a quorum write, after which no earlier request can still be executed, and then lists the
-/// queue. If the listing contains its znode and the current session owns that znode, the contender adopts it. If the
-/// listing does not contain the znode, the contender creates it again with the same UUID.
+/// The contender first sends a quorum write, and then lists the queue. If the listing contains its znode and the current
+/// session owns that znode, the contender adopts it. Otherwise the contender leaves the request to ``LateCreates``, and
+/// continues with another UUID. It therefore never has two znodes with the same UUID.
 extension QueueMachine {
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
-        guard case .recovering(_, let listed, let isSecondCheck) = phase else { return }
-        transition(to: .recovering(flushed: result, listed: listed, isSecondCheck: isSecondCheck))
+        guard case .recovering(_, let listed) = phase else { return }
+        transition(to: .recovering(flushed: result, listed: listed))
         handleRecoveryResult()
     }
 
     private mutating func handleRecoveryResult() {
-        guard case .recovering(let flushed?, let listed?, let isSecondCheck) = phase else { return }
+        guard case .recovering(let flushed?, let listed?) = phase else { return }
         // A permanent error also completes the flush, because a quorum agrees on it as on any other write.
         if case .failure(let failure) = flushed, failure.isTransient {
-            return retryLater(.recover(isSecondCheck: isSecondCheck))
+            return retryLater(.recover)
         }
         switch listed {
-        case .success(let queue): handleRecoveryResult(ownNodes(in: queue), queue, isSecondCheck)
-        case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [], isSecondCheck)
-        case .failure(let failure) where failure.isTransient: retryLater(.recover(isSecondCheck: isSecondCheck))
+        case .success(let queue): handleRecoveryResult(ownNodes(in: queue), queue)
+        case .failure(let failure) where failure.code == .noNode: handleRecoveryResult([], [])
+        case .failure(let failure) where failure.isTransient: retryLater(.recover)
         case .failure(let failure):
             actions.append(.reportOrphan(ContenderName.prefix(uuid: uuid), failure))
             exitReason = exitReason ?? .failed(failure, operation: "children")
@@ -267,14 +252,14 @@ extension QueueMachine {
         queue.contenders(of: uuid).sorted { $0.precedes($1) }
     }
 
-    private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing, _ isSecondCheck: Bool) {
+    private mutating func handleRecoveryResult(_ found: [ContenderName], _ queue: QueueListing) {
         attempts = 0
+        if found.isEmpty {
+            actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid)))
+            uuid = RandomUUID.successor(of: uuid)
+        }
         guard exitReason == nil else {
             for node in found { remove(node.string) }
-            if found.isEmpty && !isSecondCheck {
-                transition(to: .delayed(.recover(isSecondCheck: true)))
-                return pause(.untilStaleRequestsExpire)
-            }
             transition(to: .leaving)
             return finishIfClean()
         }

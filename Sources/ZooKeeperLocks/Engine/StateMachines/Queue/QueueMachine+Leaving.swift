@@ -69,7 +69,7 @@ extension QueueMachine {
             return
         }
         lastKnownPosition =
-            QueueView(queue, own: ContenderName(own), uuid: nil, policy: policy, injectedBugs: injectedBugs)?.summary
+            QueueView(queue, own: ContenderName(own), policy: policy, injectedBugs: injectedBugs)?.summary
             ?? lastKnownPosition
     }
 
@@ -92,6 +92,10 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
             pendingDeletes[name] = nil
+            // A late downgrade may have replaced the writer's znode after the reader's was found missing.
+            if exitReason == .released, let reader = ContenderName(name)?.downgraded, pendingDeletes[reader] == nil {
+                remove(reader)
+            }
         case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
             pendingDeletes[name]?.isInFlight = false
             attempts += 1

@@ -36,7 +36,7 @@ extension QueueMachine {
             case .readNode(let name, let step): self = .readNode(name, step: step)
             case .delete(let name, let recording): self = .delete(name, recording: recording)
             case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
-                .awaitSession,
+                .awaitSession, .abandonCreate,
                 .reportOrphan, .reportTouchFailure, .positionLost, .end:
                 return nil
             }

@@ -161,9 +161,6 @@ extension QueueMachine {
             // downgrade reports the outcome.
             guard name == own.name, !injectedBugs.ignoresOwnNode, replacement == nil else { return }
             if !isLost { actions.append(.lose(.nodeDeleted)) }
-            // If other znodes still have to be deleted, set an exit reason. Without one, the contender would enter the
-            // queue again if the session expired first.
-            if !pendingDeletes.isEmpty { exitReason = exitReason ?? .released }
             finish()
         default:
             break

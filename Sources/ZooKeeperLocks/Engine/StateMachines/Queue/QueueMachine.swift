@@ -88,10 +88,7 @@ struct QueueMachine: Sendable {
 
     /// The unique identifier in the names of this contender's znodes.
     var uuid = ""
-    /// Whether a duplicate znode may exist because the response to a create request was lost.
-    var mayHaveTwoNodes = false
-    /// The contender's znode, if it is known to be permanently first in the queue. This is a name instead of a flag
-    /// because a duplicate znode may be deleted while this one remains.
+    /// The contender's znode, if it is known to be permanently first in the queue.
     var firstNode: ContenderName?
     /// The znodes that still have to be deleted, by name.
     var pendingDeletes = SmallDictionary<String, PendingDelete>()
@@ -231,8 +228,8 @@ struct QueueMachine: Sendable {
         case .verify(let own):
             phase = .verifying(own)
             actions.append(.verify(own, step: step))
-        case .recover(let isSecondCheck):
-            phase = .recovering(flushed: nil, listed: nil, isSecondCheck: isSecondCheck)
+        case .recover:
+            phase = .recovering(flushed: nil, listed: nil)
             actions += [.flush(step: step), .list(step: step)]
         case .adopt(let name, let queue):
             phase = .adopting(name: name, queue: queue)
@@ -306,7 +303,7 @@ extension QueueMachine {
         case list(OwnNode)
         case listAndWatch(OwnNode)
         case verify(OwnNode)
-        case recover(isSecondCheck: Bool)
+        case recover
         case adopt(name: String, queue: QueueListing)
 
         fileprivate var isQueued: Bool {
@@ -345,8 +342,7 @@ extension QueueMachine {
         case held(OwnNode, isLost: Bool)
         /// The response to the create request was lost, and the contender is checking whether the znode exists. Next:
         /// `adopting` if it does, otherwise `entering`.
-        case recovering(
-            flushed: Result<Void, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?, isSecondCheck: Bool)
+        case recovering(flushed: Result<Void, RequestFailure>?, listed: Result<QueueListing, RequestFailure>?)
         /// A znode with this attempt's UUID was found and is being read to check which session owns it. Next: the same
         /// phases as after `entering`.
         case adopting(name: String, queue: QueueListing)
@@ -446,9 +442,11 @@ extension QueueMachine {
         /// Send a quorum write to verify that the session is alive and that the contender's znode exists.
         case verify(OwnNode, step: Int)
         /// Send a quorum write that changes nothing. Once it completes, any request sent over a lost connection has
-        /// either been executed or never will be. `sync` gives no such guarantee, because even a deposed leader
-        /// responds to it.
+        /// either been executed or is rejected for as long as the session stays on this server. `sync` gives no such
+        /// guarantee, because even a deposed leader responds to it.
         case flush(step: Int)
+        /// Leave a create request that has not been executed to ``LateCreates``.
+        case abandonCreate(prefix: String)
         case readNode(String, step: Int)
         /// Delete a znode. If `recording` is true, the same transaction records the znode in the parent's data as the
         /// last head.
@@ -469,8 +467,8 @@ extension QueueMachine {
         case reportExit(ExitReason, QueueView.Ahead?)
         /// The session has ended. Send the `enter` event again in the next session.
         case awaitSession
-        /// The contender's znode is missing or has a duplicate, so the ``MultiLockMachine`` must enter the queues
-        /// again. No action follows this one.
+        /// The contender's znode is missing, so the ``MultiLockMachine`` must enter the queues again. No action follows
+        /// this one.
         case positionLost
         /// Report a znode that could not be deleted. It remains until the session ends.
         case reportOrphan(String, RequestFailure)
@@ -485,8 +483,6 @@ extension QueueMachine {
         /// A short pause before a retry, after the server was too busy or an unexpected error occurred. It grows with
         /// each attempt.
         case backOff(attempt: Int)
-        /// A pause long enough that a request sent over a lost connection can no longer be executed.
-        case untilStaleRequestsExpire
         /// A pause until another quorum write can make the lease valid.
         case untilNextQuorumWrite
     }

@@ -37,31 +37,20 @@ struct QueueView: Hashable, Sendable {
     var unsatisfiableReason: UnsatisfiableReason?
     /// Whether any contender is queued behind this one, and so may believe that this one is still waiting.
     var hasFollowers = false
-    /// Duplicate znodes with the same UUID, ahead of this one and behind it. They can exist if the client created its
-    /// znode again after a lost response.
-    var earlierDuplicate: ContenderName?
-    var laterDuplicates: [ContenderName] = []
 
     /// Creates the view of a contender that is alone in its queue.
     init(head: ContenderName) { self.head = head }
 
     /// Evaluates a listing for the contender whose znode is `own`. Returns `nil` if that znode is not in `queue`
     /// because another client deleted it.
-    ///
-    /// - Parameter uuid: The contender's UUID if it may have duplicate znodes, otherwise `nil`.
     init?(
-        _ queue: QueueListing, own: ContenderName?, uuid: String?, policy: QueuePolicy = .exclusive,
+        _ queue: QueueListing, own: ContenderName?, policy: QueuePolicy = .exclusive,
         injectedBugs: InjectedBugs = .none
     ) {
         guard let own, let ahead = queue.ahead(of: own, injectedBugs) else { return nil }
         self.ahead = ahead.count
         head = ahead.first ?? own
-        if let uuid {
-            for contender in queue.contenders(of: uuid) where contender != own {
-                if ahead.contains(contender) { earlierDuplicate = contender } else { laterDuplicates.append(contender) }
-            }
-        }
-        hasFollowers = queue.contenders.count - 1 - ahead.count > laterDuplicates.count
+        hasFollowers = queue.contenders.count > ahead.count + 1
         for contender in ahead.reversed() where policy.isBlocked(by: contender, injectedBugs: injectedBugs) {
             guard predecessor != nil else {
                 predecessor = contender

@@ -135,6 +135,8 @@ import ZooKeeper
 
     // MARK: Lost responses
 
+    private let abandon = Machine.Action.abandonCreate(prefix: "_c_\(Harness.uuid)-lock-")
+
     private func recovering() -> Machine {
         var machine = entered()
         _ = machine.handle(.suspended)
@@ -157,11 +159,11 @@ import ZooKeeper
         #expect(machine.heads == [1])
     }
 
-    @Test func recoveryWithoutNodesRetriesWithSameUUID() {
+    @Test func recoveryWithoutNodesRetriesWithAnotherUUID() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .failure(RequestFailure(.noNode))))
-        #expect(actions == [.create(uuid: Self.uuid), .list(step: 3)])
+        #expect(actions == [abandon, .create(uuid: Harness.nextUUID), .list(step: 3)])
     }
 
     /// Another client deleted one of the znodes. The contender must not keep one position while it takes a new one.
@@ -170,7 +172,7 @@ import ZooKeeper
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
         #expect(actions == [.removeAll(nodes([5]), recording: [])])
-        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Self.uuid), .list(step: 3)])
+        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Harness.nextUUID), .list(step: 3)])
     }
 
     @Test func duplicateNodesAreAllDeleted() {
@@ -181,16 +183,19 @@ import ZooKeeper
         #expect(removed.count == 4)
     }
 
-    @Test func cancellationDuringRecoveryListsTwice() {
+    @Test func cancellationDuringRecoveryAbandonsRequestIfNoNodeIsFound() {
         var machine = recovering()
         #expect(machine.handle(.giveUp(.cancelled)) == [])
         _ = machine.handle(.listed(step: 2, queue: 0, .success([])))
-        #expect(
-            machine.handle(.listed(step: 2, queue: 1, .success([]))) == [.pause(.untilStaleRequestsExpire, step: 3)])
-        #expect(machine.handle(.paused(step: 3)) == [.flush(step: 4), .list(step: 4)])
-        _ = machine.handle(.flushed(step: 4, .success(())))
-        _ = machine.handle(.listed(step: 4, queue: 0, .success([Harness.name(5)])))
-        let actions = machine.handle(.listed(step: 4, queue: 1, .success([Harness.name(9)])))
+        let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
+        #expect(actions == [abandon, .reportExit(.cancelled, queue: nil, nil), .end])
+    }
+
+    @Test func cancellationDuringRecoveryDeletesFoundNodes() {
+        var machine = recovering()
+        #expect(machine.handle(.giveUp(.cancelled)) == [])
+        _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
+        let actions = machine.handle(.listed(step: 2, queue: 1, .success([Harness.name(9)])))
         #expect(actions == [.removeAll(nodes([5, 9]), recording: [])])
         #expect(machine.handle(.removedAll(.success(()))) == [.reportExit(.cancelled, queue: nil, nil), .end])
     }
@@ -211,7 +216,7 @@ import ZooKeeper
         _ = machine.handle(.listed(step: 3, queue: 0, .success([Harness.other(1), Harness.name(5)])))
         let removal = machine.handle(.listed(step: 3, queue: 1, .success([Harness.other(1)])))
         #expect(removal == [.removeAll(nodes([5]), recording: [])])
-        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Self.uuid), .list(step: 4)])
+        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Harness.nextUUID), .list(step: 4)])
     }
 
     /// A queue machine that is part of a multi-lock cannot re-enter by itself, so it neither lists nor watches.

@@ -71,7 +71,7 @@ import ZooKeeperTestKit
         }
         let queue = QueueListing(names)
         for (ahead, name) in names.enumerated() {
-            let view = QueueView(queue, own: ContenderName(name), uuid: nil, policy: .permits(1, of: 5))
+            let view = QueueView(queue, own: ContenderName(name), policy: .permits(1, of: 5))
             #expect(
                 view?.grantCondition
                     == (ahead < 5 ? .now : ahead == 5 ? .afterEnoughReleases : .afterPredecessor(isHead: false)))

@@ -10,6 +10,7 @@ struct Harness {
     var machine: QueueMachine
     var actions: [QueueMachine.Action] = []
     static let uuid = "7f3c0a52-1111-2222-3333-444455556666"
+    static let nextUUID = "7f3c0a52-1111-2222-3333-444455556667"
 
     init(onlyIfAvailable: Bool = false, injectedBugs: InjectedBugs = .none) {
         machine = QueueMachine(onlyIfAvailable: onlyIfAvailable, injectedBugs: injectedBugs)

@@ -83,24 +83,22 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func holderThatLostLockDoesNotReenterInNextSession() {
+    @Test func readerOfALateDowngradeIsDeleted() {
         var harness = Harness()
+        harness.machine.policy.claim = .write
+        let (writer, reader) = ("_c_\(Harness.uuid)-__WRIT__0000000005", "_c_\(Harness.uuid)-__READ__0000000005")
         harness.enter()
-        harness.send(.suspended)
-        harness.create(.failure(Harness.unknown))
-        harness.list(.failure(Harness.notSent))
-        harness.send(.connected)
-        harness.send(.flushed(step: harness.machine.step, .success(())))
-        harness.list(.success([]))
-        harness.create(.success(Harness.own(5)))
-        // The first create request succeeded although its response was lost, so a duplicate znode is still being
-        // deleted.
-        harness.list(.success([Harness.name(5), Harness.name(6)]))
-        harness.send(.watched(Harness.name(5), .success(())))
-        #expect(harness.isGranted)
-        #expect(harness.actions.contains(.delete(Harness.name(6), recording: false)))
-        #expect(harness.send(.changed(Harness.name(5), .deleted)).contains(.lose(.nodeDeleted)))
-        #expect(!harness.send(.sessionEnded(.sessionExpired)).contains(.awaitSession))
+        harness.create(.success(.init(name: writer, czxid: 5)))
+        harness.list(.success([writer]))
+        harness.send(.downgrade)
+        harness.send(.replaced(reader, .failure(Harness.unknown)))
+        harness.send(.release)
+        harness.send(.deleted(name: writer, .failure(Harness.unknown)))
+        harness.send(.deleted(name: reader, .failure(RequestFailure(.noNode))))
+        #expect(harness.send(.connected) == [.delete(writer, recording: false)])
+        let actions = harness.send(.deleted(name: writer, .failure(RequestFailure(.noNode))))
+        #expect(actions == [.delete(reader, recording: false)])
+        harness.send(.deleted(name: reader, .success(())))
         #expect(harness.isEnded)
     }
 

@@ -5,6 +5,8 @@ import ZooKeeper
 
 /// Tests recovery after the response to the create request is lost.
 @Suite struct QueueMachineRecoveringTests {
+    private let abandon = QueueMachine.Action.abandonCreate(prefix: "_c_\(Harness.uuid)-lock-")
+
     /// Returns a contender that sent its create request, lost the connection and has reconnected.
     private func recovering() -> Harness {
         var harness = Harness()
@@ -28,11 +30,13 @@ import ZooKeeper
         #expect(actions.contains(.grant(QueueMachine.OwnNode(name: Harness.name(5), czxid: 77))))
     }
 
-    @Test func missingNodeIsCreatedAgainWithSameUUID() {
+    @Test func missingNodeIsCreatedAgainWithAnotherUUID() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         #expect(
-            harness.list(.success([Harness.other(1)])) == [.create(prefix: "_c_\(Harness.uuid)-lock-"), .list(step: 3)])
+            harness.list(.success([Harness.other(1)])) == [
+                abandon, .create(prefix: "_c_\(Harness.nextUUID)-lock-"), .list(step: 3),
+            ])
     }
 
     @Test func recoveryIsRetriedIfFlushFails() {
@@ -46,7 +50,8 @@ import ZooKeeper
     @Test func permanentErrorCompletesFlush() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .failure(RequestFailure(.noNode))))
-        #expect(harness.list(.failure(RequestFailure(.noNode))).first == .create(prefix: "_c_\(Harness.uuid)-lock-"))
+        #expect(
+            harness.list(.failure(RequestFailure(.noNode))).contains(.create(prefix: "_c_\(Harness.nextUUID)-lock-")))
     }
 
     @Test func aNodeOfAnEarlierSessionIsNotAdopted() {
@@ -58,30 +63,14 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func earlierDuplicateIsAdopted() {
+    @Test func nodeOfAnAbandonedRequestIsNeverAdopted() {
         var harness = recovering()
         harness.send(.flushed(step: 2, .success(())))
         harness.list(.success([]))
-        // The first create request was executed after all, before the second one.
-        harness.create(.success(Harness.own(6)))
-        let actions = harness.list(.success([Harness.name(5), Harness.name(6)]))
-        #expect(actions == [.delete(Harness.name(6), recording: false), .readNode(Harness.name(5), step: 4)])
-        let granted = harness.send(.nodeRead(step: 4, node(1005)))
-        #expect(granted.contains(.grant(Harness.own(5))))
-        // The duplicate's deletion is requested again. It must not be mistaken for the deletion of the first znode.
-        #expect(granted.contains(.delete(Harness.name(6), recording: false)))
-        #expect(harness.machine.firstNode?.string == Harness.name(5))
-        #expect(harness.send(.deleted(name: Harness.name(6), .success(()))) == [])
-    }
-
-    @Test func laterDuplicateIsDeleted() {
-        var harness = recovering()
-        harness.send(.flushed(step: 2, .success(())))
-        harness.list(.success([]))
-        harness.create(.success(Harness.own(5)))
-        let actions = harness.list(.success([Harness.name(5), Harness.name(6)]))
-        #expect(actions.first == .delete(Harness.name(6), recording: false))
-        #expect(actions.contains(.grant(Harness.own(5))))
+        let name = Harness.name(6, uuid: Harness.nextUUID)
+        harness.create(.success(.init(name: name, czxid: 1006)))
+        #expect(harness.list(.success([Harness.name(5), name])).contains(.watch(Harness.name(5))))
+        #expect(!harness.isGranted)
     }
 
     @Test func cancellationDuringRecoveryDeletesFoundNode() {
@@ -94,17 +83,11 @@ import ZooKeeper
         #expect(harness.isEnded)
     }
 
-    @Test func cancellationDuringRecoveryListsTwiceIfNoNodeIsFound() {
+    @Test func cancellationDuringRecoveryAbandonsRequestIfNoNodeIsFound() {
         var harness = recovering()
         harness.send(.giveUp(.cancelled))
         harness.send(.flushed(step: 2, .success(())))
-        #expect(harness.list(.success([])) == [.pause(.untilStaleRequestsExpire, step: 3)])
-        // Reconnecting does not shorten the pause.
-        harness.send(.suspended)
-        #expect(harness.send(.connected) == [])
-        #expect(harness.send(.paused(step: 3)) == [.flush(step: 4), .list(step: 4)])
-        harness.send(.flushed(step: 4, .success(())))
-        harness.list(.success([]))
+        #expect(harness.list(.success([])) == [abandon, .reportExit(.cancelled, nil), .end])
         #expect(harness.isEnded)
     }
 
