@@ -48,7 +48,7 @@ struct RawClient: Sendable {
 
     /// Runs `body` with the connection's inbound stream and outbound writer, and then closes the connection.
     static func with<R: Sendable>(
-        _ port: Int,
+        _ port: Int, on host: String = "127.0.0.1", timeout: TimeAmount = .seconds(10),
         _ body:
             @Sendable (NIOAsyncChannelInboundStream<ByteBuffer>, NIOAsyncChannelOutboundWriter<ByteBuffer>)
             async throws -> R
@@ -56,7 +56,8 @@ struct RawClient: Sendable {
         try await ProxyThread.with { eventLoop in
             let connection = try await ClientBootstrap(group: eventLoop)
                 .channelOption(.allowRemoteHalfClosure, value: true)
-                .connect(host: "127.0.0.1", port: port) { channel in
+                .connectTimeout(timeout)
+                .connect(host: host, port: port) { channel in
                     channel.eventLoop.makeCompletedFuture {
                         try Connection(
                             wrappingChannelSynchronously: channel,
@@ -68,8 +69,8 @@ struct RawClient: Sendable {
     }
 
     /// Sends `bytes`, half-closes the connection, and returns everything received until end-of-file.
-    static func echo(_ bytes: ByteBuffer, through port: Int) async throws -> ByteBuffer {
-        try await with(port) { inbound, outbound in
+    static func echo(_ bytes: ByteBuffer, through port: Int, on host: String = "127.0.0.1") async throws -> ByteBuffer {
+        try await with(port, on: host) { inbound, outbound in
             try await outbound.write(bytes)
             outbound.finish()
             var response = ByteBuffer()

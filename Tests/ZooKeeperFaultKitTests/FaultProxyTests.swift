@@ -80,6 +80,37 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func `After a move the old address is silent until the proxy moves back`() async throws {
+        try await EchoServer.with { proxy in
+            try await proxy.move(to: "127.0.0.2")
+            #expect(proxy.connectString == "127.0.0.2:\(proxy.port)")
+            #expect(try await RawClient.echo(text, through: proxy.port, on: "127.0.0.2") == text)
+            await #expect(throws: ChannelError.connectTimeout(.milliseconds(100))) {
+                try await RawClient.with(proxy.port, timeout: .milliseconds(100)) { _, _ in }
+            }
+            try await proxy.move(to: "127.0.0.1")
+            #expect(try await RawClient.echo(text, through: proxy.port) == text)
+            let error = await #expect(throws: TestKitError.self) { try await proxy.move(to: "localhost") }
+            #expect(error?.code == .invalidConfiguration)
+        }
+    }
+
+    @Test func `A connection to the old address stays open but delivers nothing`() async throws {
+        try await EchoServer.with { proxy in
+            let events = proxy.events
+            try await RawClient.with(proxy.port) { inbound, outbound in
+                _ = await events.contains(.opened(connection: 1))
+                try await proxy.move(to: "127.0.0.2")
+                await proxy.pass()
+                #expect(proxy.counters.openConnections == 1)
+                try await outbound.write(text)
+                outbound.finish()
+                for try await part in inbound { Issue.record("received \(part)") }
+            }
+            #expect(proxy.counters.bytesToServer == 0)
+        }
+    }
+
     @Test func `A refused client fails immediately and can connect later`() async throws {
         try await EchoServer.with { proxy in
             await proxy.refuse()

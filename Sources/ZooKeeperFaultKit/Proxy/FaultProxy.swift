@@ -55,6 +55,7 @@ public final class FaultProxy: Sendable {
     private let core: NIOLoopBound<ProxyCore>
     private let report: ProxyReporter
     private let isClosed = Flag()
+    private let host = Locked("127.0.0.1")
 
     /// Creates a proxy that listens on a free port.
     ///
@@ -132,8 +133,8 @@ public final class FaultProxy: Sendable {
         try await with(server.port, seed: seed, isolation: isolation, body)
     }
 
-    /// The connect string for clients, such as `127.0.0.1:12345`.
-    public var connectString: String { "127.0.0.1:\(port)" }
+    /// The connect string for clients, such as `127.0.0.1:12345`. Only ``move(to:)`` changes it.
+    public var connectString: String { "\(host.withLock { $0 }):\(port)" }
     /// The port on which the proxy listens.
     public var port: Int { reservation.port }
 
@@ -143,6 +144,25 @@ public final class FaultProxy: Sendable {
     /// The events that occur from now on. Each access returns an independent sequence that never drops an event and
     /// finishes when the proxy closes.
     public var events: some AsyncSequence<Event, Never> & Sendable { report.events() }
+
+    /// Moves the proxy to another loopback address with the same port, like a server that is replaced by a new host.
+    ///
+    /// Open connections stay open but never deliver data again, even after ``pass()``. Attempts to connect to the old
+    /// address time out, until the proxy moves back to it.
+    ///
+    /// - Parameter address: A numeric address in 127.0.0.0/8, such as `127.0.0.2`.
+    /// - Throws: `TestKitError` with the code `invalidConfiguration` for any other address, or `addressInUse` if the
+    ///   proxy cannot listen on the old or the new address.
+    public func move(to address: String) async throws(TestKitError) {
+        guard LoopbackAddress(host: address, port: port) != nil else {
+            throw TestKitError(.invalidConfiguration, "The address is \"\(address)\"; it must be in 127.0.0.0/8.")
+        }
+        if await complete({ $0.move(to: address) }) {
+            host.withLock { $0 = address }
+        } else if !isClosed.isSet {
+            throw TestKitError(.addressInUse, "The proxy cannot move from \(connectString) to \(address):\(port).")
+        }
+    }
 
     var target: Target? { destination.current }
 

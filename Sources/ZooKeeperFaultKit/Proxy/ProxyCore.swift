@@ -23,6 +23,9 @@ final class ProxyCore {
     private var listener: (channel: any Channel, descriptor: Int32)?
     /// The most recent operation to open or close the listener. These operations are chained so that they run serially.
     private var listening: EventLoopFuture<Void>
+    private var host = "127.0.0.1"
+    /// The addresses that the proxy has moved away from.
+    private var deadAddresses: [String: DeadAddress] = [:]
     private var isClosed = false
 
     init(
@@ -56,7 +59,7 @@ final class ProxyCore {
             return listener.channel.close()
         }
         guard listener == nil else { return eventLoop.makeSucceededVoidFuture() }
-        guard let descriptor = reservation.listen(backlog: 1024) else {
+        guard let descriptor = reservation.listen(on: host, backlog: 1024) else {
             return eventLoop.makeFailedFuture(IOError(errnoCode: EADDRINUSE, reason: "listen"))
         }
         let core = NIOLoopBound(self, eventLoop: eventLoop)
@@ -138,6 +141,24 @@ final class ProxyCore {
         return listen(refusal != .atConnect)
     }
 
+    /// Listens on another address, and silences the current one and its connections.
+    func move(to newHost: String) -> EventLoopFuture<Void> {
+        let core = NIOLoopBound(self, eventLoop: eventLoop)
+        listening = listen(false).flatMap { core.value.moveNow(to: newHost) }
+        return listening
+    }
+
+    private func moveNow(to newHost: String) -> EventLoopFuture<Void> {
+        guard !isClosed, let dead = DeadAddress(host, reservation) else {
+            return eventLoop.makeFailedFuture(IOError(errnoCode: EADDRINUSE, reason: "listen"))
+        }
+        for relay in relays.values { relay.abandon() }
+        deadAddresses[host] = consume dead
+        deadAddresses[newHost] = nil
+        host = newHost
+        return listenNow(refusal != .atConnect)
+    }
+
     /// Closes all connections. The future completes when they are closed.
     func cut(reset: Bool) -> EventLoopFuture<Void> {
         let open = relays.values.sorted { $0.number < $1.number }
@@ -169,6 +190,7 @@ final class ProxyCore {
     /// Closes the listener and all connections. The future completes when they are closed.
     func close() -> EventLoopFuture<Void> {
         isClosed = true
+        deadAddresses = [:]
         arm(nil)
         let core = NIOLoopBound(self, eventLoop: eventLoop)
         return listen(false).flatMap { core.value.cut(reset: false) }

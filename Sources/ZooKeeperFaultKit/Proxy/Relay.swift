@@ -18,6 +18,8 @@ final class Relay {
     private var isCut = false
     /// Whether the connection is about to close, in which case incoming data is ignored.
     private var isClosing = false
+    /// Whether the proxy has moved to another address, in which case nothing is forwarded any more.
+    private var isAbandoned = false
     private var isFinished = false
     private var toServer: DelayQueue
     private var toClient: DelayQueue
@@ -124,6 +126,10 @@ final class Relay {
 
     /// Handles end-of-file from one side.
     func ended(_ side: Side) {
+        if isAbandoned {
+            if side == .client, !isCut { cut(reset: false) }
+            return
+        }
         if side == .server, !isClosing, let rest = conversation?.replyEnded() { forwardToClient(rest) }
         if side == .client, !isClosing, let rest = greeting?.takeBufferedBytes(), rest.readableBytes > 0 {
             send(.bytes(rest), to: .server)
@@ -140,7 +146,9 @@ final class Relay {
         ended(side)
         // If end-of-file has already been forwarded to the other side, close that side too, because nothing that it
         // sends can be delivered any more.
-        if flow(to: side.other, { $0.isFinished }) { afterLastWrite(to: side.other) { self.close(side.other) } }
+        if !isAbandoned, flow(to: side.other, { $0.isFinished }) {
+            afterLastWrite(to: side.other) { self.close(side.other) }
+        }
         // The calls above may have closed the other end, too.
         if !isFinished, case .closed = client, case .closed = server {
             isFinished = true
@@ -209,6 +217,15 @@ final class Relay {
     }
 
     // MARK: Closing
+
+    /// Discards all data from now on, and keeps the client's end open until the client closes it.
+    func abandon() {
+        guard !isAbandoned else { return }
+        guard !isClosing, !toServer.hasEnded, !toClient.hasEnded else { return cut(reset: false) }
+        (isAbandoned, isClosing) = (true, true)
+        toServer.discard()
+        toClient.discard()
+    }
 
     /// Closes both ends and discards in-flight data.
     ///

@@ -51,12 +51,12 @@ package final class PortReservation: Sendable {
 
     /// Returns a socket that listens on the port, for a server running in this process. The caller must call
     /// ``stop(_:)`` and then close the socket.
-    /// - Returns: `nil` if another socket is already listening on the port.
-    package func listen(backlog: Int32) -> Int32? {
+    /// - Returns: `nil` if another socket is already listening on the port, or `host` is not a loopback address.
+    package func listen(on host: String = "127.0.0.1", backlog: Int32) -> Int32? {
+        guard let address = LoopbackAddress(host: host, port: port) else { return nil }
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
         let listener = socket(AF_INET, kind, 0)
         guard listener >= 0 else { return nil }
-        let address = LoopbackAddress(port: in_port_t(truncatingIfNeeded: port))
         guard Self.allowReuse(of: listener),
             address.withSocketAddress({ bind(listener, $0, $1) }) == 0,
             Glibc.listen(listener, backlog) == 0
