@@ -89,7 +89,7 @@ let package = Package(
         .example("nightly-report", in: "NightlyReport"),
         .example("payment", in: "Payment"),
         .example("row-workers", in: "RowWorkers"),
-        .example("soak", in: "Soak", [.faultKit, .logging, .serviceLifecycle, .testKit, .unixSignals]),
+        .example("soak", in: "Soak", [.faultKit, .logging, .serviceLifecycle, .subprocess, .testKit, .unixSignals]),
         // The tests run the executables, so they depend on them to have them built.
         .testTarget(
             name: "ServicesTests",

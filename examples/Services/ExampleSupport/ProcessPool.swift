@@ -46,11 +46,13 @@ public struct ProcessPool: Sendable {
     ///
     /// - Parameters:
     ///   - command: The subcommand of this executable that takes an assignment.
+    ///   - launcher: A command that receives the executable and its arguments, and replaces itself with that process.
     ///   - body: Receives the processes and the messages that they send with ``sendToParent(_:)``.
     /// - Throws: Any error thrown by `body`, or ``UnexpectedExit`` if a process exits on its own.
     public static func with<Message: Decodable & Sendable, R: Sendable>(
         _ command: String,
         _ assignments: [some Assignment],
+        launcher: [String] = [],
         _ body: @escaping @Sendable (ProcessPool, AsyncStream<Output<Message>>) async throws -> R
     ) async throws -> R {
         let channels = assignments.map { _ in ControlChannel() }
@@ -65,7 +67,7 @@ public struct ProcessPool: Sendable {
                 }
                 group.addTask {
                     var actions = firstStreams[number]
-                    while try await run(number, arguments, actions: actions, onLine: onLine) {
+                    while try await run(number, launcher, arguments, actions: actions, onLine: onLine) {
                         actions = channels[number].makeStream()
                     }
                     return nil
@@ -114,7 +116,8 @@ public struct ProcessPool: Sendable {
 
     /// Runs the process until it exits as requested, and returns whether to restart it.
     private static func run(
-        _ number: Int, _ arguments: [String], actions: AsyncStream<Action>, onLine: (String) -> Void
+        _ number: Int, _ launcher: [String], _ arguments: [String], actions: AsyncStream<Action>,
+        onLine: (String) -> Void
     ) async throws -> Bool {
         var options = PlatformOptions()
         options.teardownSequence = [
@@ -122,9 +125,11 @@ public struct ProcessPool: Sendable {
             .gracefulShutDown(allowedDurationToNextStep: .seconds(5)),
         ]
         let result = try await Subprocess.run(
-            // This path works even if the executable has since been rebuilt.
-            .path("/proc/self/exe"),
-            arguments: Arguments(executablePathOverride: CommandLine.arguments[0], remainingValues: arguments),
+            // These paths work even if the executable has since been rebuilt.
+            launcher.first.map { .name($0) } ?? .path("/proc/self/exe"),
+            arguments: launcher.isEmpty
+                ? Arguments(executablePathOverride: CommandLine.arguments[0], remainingValues: arguments)
+                : Arguments(launcher.dropFirst() + ["/proc/\(getpid())/exe"] + arguments),
             platformOptions: options,
             // The pipe stays open while this process is alive. See `exitWithParent`.
             input: .inputWriter,

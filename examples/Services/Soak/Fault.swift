@@ -19,6 +19,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
     case halfSilence = "half-silence"
     case lateness = "lateness"
     case refusal = "refusal"
+    case changeAddresses = "change-addresses"
 
     case killWorker = "kill-worker"
     case stopWorker = "stop-worker"
@@ -36,14 +37,38 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .killLeader, .killFollower, .killTwo, .freezeLeader, .freezeFollower, .freezeTwo, .cutOffLeader,
             .cutOffFollower, .deafFollower, .latePeers, .rollingRestart:
             .servers
-        case .closeConnections, .silence, .halfSilence, .lateness, .refusal: .connections
+        case .closeConnections, .silence, .halfSilence, .lateness, .refusal, .changeAddresses: .connections
         case .killWorker, .stopWorker: .workers
         case .shutDownWorker, .cancelWorker: .shutdowns
         }
     }
 
+    /// How a fault that a holder can survive affects the clients.
+    enum Effect {
+        /// One server stops responding to writes, but its connections stay open.
+        case stallsServer
+        /// The connections to one server are closed.
+        case disconnects
+        /// No server commits for a while.
+        case pausesEnsemble
+    }
+
+    /// The effect, or `nil` if holders are not promised to survive the fault. A slow server is no reason to fail over,
+    /// and a rolling restart leaves no time between reconnections.
+    var effect: Effect? {
+        switch self {
+        case .freezeFollower, .cutOffFollower, .deafFollower, .silence, .halfSilence, .changeAddresses: .stallsServer
+        case .killFollower, .closeConnections, .refusal: .disconnects
+        case .killLeader, .freezeLeader, .freezeTwo, .cutOffLeader: .pausesEnsemble
+        case .killTwo, .latePeers, .lateness, .rollingRestart: nil
+        case .killWorker, .stopWorker, .shutDownWorker, .cancelWorker: nil
+        }
+    }
+
     /// Whether the fault has a duration, as opposed to being a single event.
-    var hasDuration: Bool { ![.rollingRestart, .closeConnections, .killWorker].contains(self) && group != .shutdowns }
+    var hasDuration: Bool {
+        ![.rollingRestart, .closeConnections, .changeAddresses, .killWorker].contains(self) && group != .shutdowns
+    }
 
     var text: String {
         switch self {
@@ -63,6 +88,7 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         case .halfSilence: "traffic from a server to its clients is blocked"
         case .lateness: "traffic between a server and its clients is delayed"
         case .refusal: "a server's connections are closed, and new ones are refused"
+        case .changeAddresses: "a server's name gets a new address, and the old one stops responding"
         case .killWorker: "a worker is killed, and another one starts"
         case .stopWorker: "a worker is suspended"
         case .shutDownWorker: "a worker shuts down gracefully, and another one starts"

@@ -7,8 +7,12 @@ struct FaultInjector: Sendable {
     let ensemble: PartitionableEnsemble
     /// The proxies between the workers and each server.
     let proxies: [FaultProxy]
+    /// The names by which the workers reach the proxies, if addresses can change.
+    let names: HostNames?
     let processes: ProcessPool
     let kinds: Set<Fault>
+    let schedule: Schedule
+    let sessionTimeout: Duration
     /// The duration of each fault in seconds, or `nil` for random durations.
     let length: Double?
     let seed: UInt64
@@ -19,23 +23,59 @@ struct FaultInjector: Sendable {
 
     /// Injects faults until the run ends, and returns after all servers and connections are restored.
     func run() async throws {
-        try await withThrowingTaskGroup { group in
-            for (number, kind) in Fault.Group.allCases.enumerated() {
-                let faults = Fault.allCases.filter { $0.group == kind && kinds.contains($0) }
-                // Leave longer gaps between server faults. If the next one came before dead workers' sessions had
-                // expired, no worker would ever acquire a lock.
-                let pauses = kind == .servers ? 5000...15_000 : 500...8000
-                group.addTask { try await run(faults, pauses: pauses, SeededGenerator(seed: seed &+ UInt64(number))) }
+        for (number, phase) in schedule.phases(of: end - start).enumerated() {
+            let seed = seed &+ UInt64(number) << 32
+            if phase.overlaps {
+                try await runOverlapping(until: start + phase.end, seed: seed)
+            } else {
+                try await runSingly(until: start + phase.end, seed: seed)
             }
-            try await group.waitForAll()
         }
         await ensemble.heal()
         for proxy in proxies { await proxy.pass() }
         try await ensemble.ensemble.start()
     }
 
+    private func runOverlapping(until end: ContinuousClock.Instant, seed: UInt64) async throws {
+        try await withThrowingTaskGroup { group in
+            for (number, kind) in Fault.Group.allCases.enumerated() {
+                let faults = Fault.allCases.filter { $0.group == kind && kinds.contains($0) }
+                // Leave longer gaps between server faults. If the next one came before dead workers' sessions had
+                // expired, no worker would ever acquire a lock.
+                let pauses = kind == .servers ? 5000...15_000 : 500...8000
+                let generator = SeededGenerator(seed: seed &+ UInt64(number))
+                group.addTask { try await run(faults, pauses: pauses, until: end, generator) }
+            }
+            try await group.waitForAll()
+        }
+    }
+
+    /// Injects rounds of the four main kinds of stall and one other fault. Each affects the eligible server with the
+    /// most connections, because clients gather on the servers that have not failed.
+    private func runSingly(until end: ContinuousClock.Instant, seed: UInt64) async throws {
+        var generator = SeededGenerator(seed: seed)
+        // Follower faults drive the clients to the leader, and only the other two can drive them away from it.
+        let stalls = [Fault.silence, .freezeFollower, .changeAddresses, .cutOffFollower].filter(kinds.contains)
+        let others = Fault.allCases.filter { kinds.contains($0) && $0.effect != nil && !stalls.contains($0) }
+        while !stalls.isEmpty || !others.isEmpty {
+            for fault in stalls + others.shuffled(using: &generator).prefix(1) {
+                // The random part spans one interval between heartbeats.
+                let pause = sessionTimeout * Double.random(in: 0.6...0.77, using: &generator)
+                let share = fault.effect == .pausesEnsemble ? 1.0 / 6 : 3.0 / 4
+                let length = self.length.map { .seconds($0) } ?? sessionTimeout * share
+                let next = ContinuousClock.now + pause + max(length, sessionTimeout * 3 / 4)
+                guard next < end else { return }
+                try await Task.sleep(for: pause)
+                try await inject(fault, for: length, nil)
+                try await Task.sleep(until: next)
+            }
+        }
+    }
+
     /// - Parameter pauses: The time between two faults, in milliseconds.
-    private func run(_ faults: [Fault], pauses: ClosedRange<Int>, _ generator: SeededGenerator) async throws {
+    private func run(
+        _ faults: [Fault], pauses: ClosedRange<Int>, until end: ContinuousClock.Instant, _ generator: SeededGenerator
+    ) async throws {
         var generator = generator
         var count = 0
         while var fault = faults.randomElement(using: &generator) {
@@ -49,11 +89,6 @@ struct FaultInjector: Sendable {
             let target = Int(generator.next() % 1000)
             guard .now + pause + (fault.group == .shutdowns ? .zero : length) < end else { return }
             try await Task.sleep(for: pause)
-            report.emit(
-                FaultEvent(
-                    seconds: (.now - start) / .seconds(1), fault: fault,
-                    length: fault.hasDuration ? length / .seconds(1) : nil))
-            record.countFault()
             try await inject(fault, for: length, target)
         }
     }
@@ -70,40 +105,59 @@ struct FaultInjector: Sendable {
         }
     }
 
-    private func inject(_ fault: Fault, for length: Duration, _ target: Int) async throws {
+    /// - Parameter target: A random number that selects the worker or server, or `nil` for the busiest server.
+    private func inject(_ fault: Fault, for length: Duration, _ target: Int?) async throws {
+        report.emit(
+            FaultEvent(
+                seconds: (.now - start) / .seconds(1), fault: fault,
+                length: fault.hasDuration ? length / .seconds(1) : nil))
+        record.countFault()
+        let worker = (target ?? 0) % processes.count
         switch fault.group {
-        case .servers: try await disruptServers(try await servers(for: fault, target), by: fault, for: length)
-        case .connections: try await disruptConnections(proxies[target % proxies.count], by: fault, for: length)
-        case .shutdowns where fault == .cancelWorker: processes.interruptAndRestart(target % processes.count)
-        case .shutdowns: processes.terminateAndRestart(target % processes.count)
-        case .workers:
-            let worker = target % processes.count
-            if fault == .killWorker {
-                record.kill(worker + 1)
-                processes.restart(worker)
+        case .servers, .connections:
+            let servers = try await servers(for: fault, target)
+            let onset = ContinuousClock.now - start
+            if fault.group == .servers {
+                try await disruptServers(servers.map { ensemble.ensemble.members[$0] }, by: fault, for: length)
             } else {
-                processes.suspend(worker)
-                try await Task.sleep(for: length)
-                processes.resume(worker)
+                try await disruptConnections(to: servers[0], by: fault, for: length)
             }
+            let unusable = servers.dropFirst(fault == .deafFollower || fault == .latePeers ? 1 : 0)
+            record.add(.init(fault: fault, servers: Set(unusable), time: onset..<(.now - start)))
+        case .shutdowns where fault == .cancelWorker: processes.interruptAndRestart(worker)
+        case .shutdowns: processes.terminateAndRestart(worker)
+        case .workers where fault == .killWorker:
+            record.kill(worker + 1)
+            processes.restart(worker)
+        case .workers:
+            processes.suspend(worker)
+            try await Task.sleep(for: length)
+            processes.resume(worker)
         }
     }
 
     /// Returns the servers that a fault affects. For a fault in the leader's outgoing traffic, the leader comes first.
-    private func servers(for fault: Fault, _ target: Int) async throws -> [TestServer] {
+    private func servers(for fault: Fault, _ target: Int?) async throws -> [Int] {
         let servers = ensemble.ensemble
+        func indices(_ members: [TestServer]) -> [Int] {
+            servers.members.indices.filter { index in members.contains { $0 === servers.members[index] } }
+        }
+        func choose(_ members: [TestServer]) -> Int {
+            let candidates = indices(members)
+            if let target { return candidates[target % candidates.count] }
+            return candidates.map { (proxies[$0].counters.openConnections, $0) }.sorted(by: >)[0].1
+        }
         switch fault {
-        case .killLeader, .freezeLeader, .cutOffLeader: return [try await servers.leader()]
-        case .killFollower, .freezeFollower, .cutOffFollower:
-            let followers = try await servers.followers()
-            return [followers[target % followers.count]]
+        case _ where fault.group == .connections: return [choose(servers.members)]
+        case .killLeader, .freezeLeader, .cutOffLeader: return indices([try await servers.leader()])
+        case .killFollower, .freezeFollower, .cutOffFollower: return [choose(try await servers.followers())]
         case .deafFollower, .latePeers:
-            let followers = try await servers.followers()
-            return [try await servers.leader(), followers[target % followers.count]]
+            let follower = choose(try await servers.followers())
+            return indices([try await servers.leader()]) + [follower]
         default:
             // Pick any two servers, which may include the leader.
-            let first = target % servers.members.count
-            return [servers.members[first], servers.members[(first + 1) % servers.members.count]]
+            let first = choose(servers.members)
+            return [first, (first + 1) % servers.members.count]
         }
     }
 
@@ -134,8 +188,10 @@ struct FaultInjector: Sendable {
         }
     }
 
-    private func disruptConnections(_ proxy: FaultProxy, by fault: Fault, for length: Duration) async throws {
+    private func disruptConnections(to server: Int, by fault: Fault, for length: Duration) async throws {
+        let proxy = proxies[server]
         switch fault {
+        case .changeAddresses: try await names?.move(server)
         case .silence: await proxy.freeze()
         case .halfSilence: await proxy.freeze(.toClient)
         case .lateness: await proxy.delay(.milliseconds(200), jitter: .milliseconds(200))
@@ -143,7 +199,7 @@ struct FaultInjector: Sendable {
         default: break
         }
         if fault == .refusal || fault == .closeConnections { await proxy.cut() }
-        guard fault != .closeConnections else { return }
+        guard fault.hasDuration else { return }
         try await Task.sleep(for: length)
         await proxy.pass()
     }

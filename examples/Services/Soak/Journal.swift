@@ -25,6 +25,9 @@ struct Journal: Sendable {
     /// Records a pause of this process that has just ended.
     func write(pause: Duration) { write("- paused \(pause.nanoseconds)") }
 
+    /// Records that a thread of the client has just been running or waiting for a CPU for this long.
+    func write(saturation: Duration) { write("- saturated \(saturation.nanoseconds)") }
+
     /// Records how long a thread waited for a CPU between the end of a pause and the cancellation of a contender.
     func write(wait: Duration, of contender: String) { write("- waited \(wait.nanoseconds) \(contender)") }
 
@@ -47,6 +50,7 @@ struct JournalLine {
     enum Content {
         case happened(path: String, LockHistory.Kind)
         case paused(Duration)
+        case saturated(Duration)
         case waited(Duration, contender: String)
         case shutdown(Shutdown.Kind)
         case observed(Observation)
@@ -71,6 +75,7 @@ struct JournalLine {
             guard let length = Int64(fields[3]).map(Duration.nanoseconds) else { return nil }
             switch (fields[2], fields.count) {
             case ("paused", 4): content = .paused(length)
+            case ("saturated", 4): content = .saturated(length)
             case ("waited", 5): content = .waited(length, contender: String(fields[4]))
             default: return nil
             }

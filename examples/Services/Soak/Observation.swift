@@ -22,6 +22,8 @@ enum Observation: Codable, Equatable {
     case jobCompleted(period: Int64, attempt: Int)
     /// The worker has released everything, and its open session still owns the znodes in `leftovers`.
     case inspection(leftovers: [String])
+    /// The client has connected to the server with this port, or has no connection.
+    case connection(port: Int?)
 
     /// Describes the error of a call without a timeout, or returns `nil` if a fault explains it. Such a call waits
     /// through every outage, so it can fail only because it loses the lock or its worker shuts down.

@@ -60,6 +60,7 @@ struct ObservationChecker {
             case .jobCompleted(let period, let attempt):
                 completions[period] = min(attempt, completions[period] ?? attempt)
                 statistics.completedPeriods = completions.count
+            case .connection: break
             case .inspection(let leftovers):
                 statistics.inspections += 1
                 found += leftovers.map { "\($0) was left behind in the open session of worker \(process)" }

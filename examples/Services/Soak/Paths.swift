@@ -28,6 +28,7 @@ enum Paths {
     /// The keys of the set whose holds are recorded. They include the first key, which is the path of the set's lease.
     static let checkedSetKeys = setKeys.prefix(8)
     static let overload = "/soak/overload"
+    static let longHolds = "/soak/long-holds"
     static let job = "/soak/job"
     /// The persistent children of ``job``.
     static let jobNodes = ["schedule", "schedule-history", "schedule-control"].map { "\(job)/\($0)" }

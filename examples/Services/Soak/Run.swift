@@ -16,20 +16,43 @@ struct Run: Sendable {
     private static let drainTimeout = Duration.seconds(60)
 
     func verdict() async throws -> Verdict {
+        let names: HostNames?
+        do {
+            names = try await hostNames()
+        } catch let error as HostNames.Unavailable {
+            var verdict = try await verdict(with: nil)
+            verdict.unavailableFaults[Fault.changeAddresses.rawValue] = error.reason
+            return verdict
+        }
+        return try await verdict(with: names)
+    }
+
+    private func hostNames() async throws -> HostNames? {
+        guard soak.faults.contains(.changeAddresses) else { return nil }
+        if soak.tls { throw HostNames.Unavailable(reason: "the servers' certificates are valid only for localhost") }
+        return try await HostNames(for: proxies, in: directory)
+    }
+
+    private func verdict(with names: HostNames?) async throws -> Verdict {
+        var workerEnvironment = environment
+        if let names { workerEnvironment.servers = names.connectString }
+        let kinds = Set(soak.faults).subtracting(names == nil ? [.changeAddresses] : [])
+        let testsAvailability = soak.workloads.contains(.longHold) && kinds.contains { $0.effect != nil }
+        let schedule = testsAvailability ? soak.schedule : .overlapping
         let ledger = try Ledger(environment, soak.leaveOut)
         try ledger.prepare()
         let start = ContinuousClock.now
         let end = start + .seconds(soak.minutes * 60)
         let assignments = (1...soak.workers).map {
             WorkerAssignment(
-                environment: environment, number: $0, seed: soak.seed, start: start, end: end,
+                environment: workerEnvironment, number: $0, seed: soak.seed, start: start, end: end,
                 disabledRule: soak.leaveOut, directory: directory,
                 usesNIOTransport: soak.mixedTransports && $0.isMultiple(of: 2),
                 workloads: Workload.allCases.filter(soak.workloads.contains), locksKeySet: $0 == soak.workers,
-                overloadCalls: $0 == 1 ? soak.overload : 0)
+                overloadCalls: $0 == 1 ? soak.overload : 0, schedule: schedule)
         }
         let record = Record()
-        try await ProcessPool.with(WorkerCommand.name, assignments) {
+        try await ProcessPool.with(WorkerCommand.name, assignments, launcher: names?.launcher ?? []) {
             (processes, finished: AsyncStream<ProcessPool.Output<Int>>) in
             let reading = Task {
                 while !Task.isCancelled {
@@ -39,10 +62,18 @@ struct Run: Sendable {
             }
             defer { reading.cancel() }
             let injector = FaultInjector(
-                ensemble: ensemble, proxies: proxies, processes: processes, kinds: Set(soak.faults),
-                length: soak.length,
+                ensemble: ensemble, proxies: proxies, names: names, processes: processes,
+                kinds: kinds, schedule: schedule,
+                sessionTimeout: environment.sessionTimeout, length: soak.length,
                 seed: soak.seed, start: start, end: end, report: Report(isJSON: soak.json), record: record)
-            try await injector.run()
+            try await withThrowingDiscardingTaskGroup { group in
+                group.addTask { try await injector.run() }
+                for (server, proxy) in proxies.enumerated() where soak.workloads.contains(.longHold) {
+                    let witness = Witness(
+                        proxy: proxy, configuration: try environment.configuration("soak"), start: start)
+                    group.addTask { record.add(try await witness.delays(until: end), of: server) }
+                }
+            }
             try await waitForWorkers(
                 processes.count, finished: finished, in: record, until: max(.now, end) + Self.drainTimeout)
         }
@@ -69,7 +100,7 @@ struct Run: Sendable {
         verdict.usesTLS = soak.tls
         verdict.faults = record.faults
         var checker = RunChecker(start: start)
-        try checker.read(directory, kills: record.kills)
+        try checker.read(directory, kills: record.kills, ports: proxies.map(\.port))
         verdict.gracefulShutdowns = checker.shutdowns[.graceful, default: 0]
         verdict.cancelledShutdowns = checker.shutdowns[.cancelled, default: 0]
         verdict.holdersInShutdown = checker.holdersInShutdown.count
@@ -82,6 +113,17 @@ struct Run: Sendable {
         verdict.refusedWrites = writes.count { !$0.isAccepted }
         verdict.violations = try ledger.lostUpdates() + ledger.conflictingResults() + checker.observations.violations
         verdict.workloads = checker.observations.statistics
+        if soak.workloads.contains(.longHold) {
+            let evidence = AvailabilityEvidence(
+                injections: record.injections, serverDelays: record.serverDelays, holders: checker.holders)
+            let result = AvailabilityChecker(evidence: evidence, sessionTimeout: environment.sessionTimeout).check()
+            verdict.availability = result.statistics
+            verdict.violations += result.violations
+            for (server, delays) in record.serverDelays {
+                let lines = delays.map { "\($0.lowerBound.seconds) \($0.upperBound.seconds)\n" }
+                try Data(lines.joined().utf8).write(to: URL(filePath: "\(directory)/server-\(server + 1).delays"))
+            }
+        }
         for worker in 1...soak.workers where !record.finished.contains(worker) {
             verdict.violations.append(
                 "worker \(worker) was still holding or waiting for a lock \(Self.drainTimeout) after the last fault ended"
@@ -146,5 +188,5 @@ extension Verdict {
 
 extension Duration {
     /// The duration in seconds, rounded to two decimal places.
-    fileprivate var seconds: Double { (self / .milliseconds(10)).rounded() / 100 }
+    var seconds: Double { (self / .milliseconds(10)).rounded() / 100 }
 }

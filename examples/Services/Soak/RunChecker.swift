@@ -25,6 +25,7 @@ struct RunChecker {
     /// The holders that finished their work while their worker was shutting down.
     private(set) var holdersInShutdown: [LockHistory.Contender: Shutdown.Kind] = [:]
     private(set) var observations = ObservationChecker()
+    private(set) var holders: [AvailabilityEvidence.Holder] = []
     private let start: ContinuousClock.Instant
 
     init(start: ContinuousClock.Instant) { self.start = start }
@@ -33,8 +34,10 @@ struct RunChecker {
 
     /// Reads the journals of all workers.
     ///
-    /// - Parameter kills: When each worker was killed.
-    mutating func read(_ directory: String, kills: [Int: [ContinuousClock.Instant]]) throws {
+    /// - Parameters:
+    ///   - kills: When each worker was killed.
+    ///   - ports: The port on which the workers reach each server.
+    mutating func read(_ directory: String, kills: [Int: [ContinuousClock.Instant]], ports: [Int] = []) throws {
         let names = try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0.hasSuffix(".journal") }
         for name in names {
             let process = name.dropLast(".journal".count)
@@ -44,6 +47,7 @@ struct RunChecker {
             let worker = process.split(separator: "-").first.flatMap { Int($0) } ?? 0
             let kill = kills[worker, default: []].first { $0 > first }
             add(lines, of: process, killed: kill.map { max($0, last) })
+            holders.append(.init(name: String(process), lines: lines, start: start, ports: ports))
         }
     }
 
@@ -61,7 +65,7 @@ struct RunChecker {
             case .shutdown(let kind):
                 shutdown = kind
                 shutdowns[kind, default: 0] += 1
-            case .paused: break
+            case .paused, .saturated: break
             case .observed(let observation): observed.append(observation)
             case .waited(let length, let contender): waits[contender] = length
             case .happened(let path, var kind):

@@ -39,7 +39,10 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(parsing: .upToNextOption, help: "Inject only these kinds of faults.")
     var faults: [Fault] = Fault.allCases
 
-    @Option(help: "How long each fault lasts, in seconds. (default: random, from 0.1 to 10)")
+    @Option(help: "Whether faults overlap, run one at a time, or alternate between the two every minute.")
+    var schedule = Schedule.alternating
+
+    @Option(help: "How long each fault lasts, in seconds. (default: from 0.1 to 10, or up to 3 for single faults)")
     var length: Double?
 
     @Option(
@@ -70,6 +73,10 @@ struct Soak: AsyncParsableCommand, Sendable {
         }
         if let length, !length.isFinite || !(0.001...600).contains(length) {
             throw ValidationError("--length \(length): must be between 0.001 and 600")
+        }
+        if schedule == .single, faults.allSatisfy({ $0.effect == nil }) || !workloads.contains(.longHold) {
+            throw ValidationError(
+                "--schedule single needs the long-hold workload and a fault that a holder can survive")
         }
         if let keep, FileManager.default.fileExists(atPath: keep) {
             throw ValidationError("--keep \(keep): the path already exists; specify a new directory")

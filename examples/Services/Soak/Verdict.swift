@@ -35,12 +35,18 @@ struct Verdict: Report.Event {
     /// How often the path of a key was created after it had been deleted.
     var recreatedKeyPaths = 0
     var workloads = ObservationChecker.Statistics()
+    /// The result of the check for needless losses, which needs the `long-hold` workload.
+    var availability: AvailabilityStatistics?
+    /// Why a kind of fault could not be injected, keyed by its name.
+    var unavailableFaults: [String: String] = [:]
     /// The directory with the workers' journals and the database, if there is a violation.
     var journals: String?
 
     var description: String {
         var lines = violations.map { "VIOLATION \($0)" } + violationsOfServers.map { "lost by the servers: \($0)" }
         if let journals { lines.append("the workers' journals and the database are in \(journals)") }
+        lines += unavailableFaults.map { "\($0) was not injected, because \($1)" }
+        if let availability { lines.append("availability: \(availability)") }
         let margin = smallestMargin.map {
             ", \(expiredHolders) of them at least \($0) s before their session expired"
         }

@@ -17,6 +17,7 @@ extension Work {
         let last = assignment.end - .seconds(1)
         let intervals = max(0, Int((last - .now) / Self.overloadInterval))
         try await cancelWhenGracefulShutdown { try await Task.sleep(until: last - Self.overloadInterval * intervals) }
+        try await restDuringSingleFaults(.overload)
         try await overloadBurst()
         if intervals == 0 { try await cancelWhenGracefulShutdown { try await Task.sleep(until: assignment.end) } }
     }

@@ -15,6 +15,7 @@ struct Work: Service {
     let ledger: Ledger
     let journal: Journal
     let pauses: PauseDetector
+    let saturation: SaturationDetector
     let shutdown: Shutdown
     let assignment: WorkerAssignment
     let singleKeyGrants = SingleKeyGrants()
@@ -23,13 +24,17 @@ struct Work: Service {
     private static let attempts = Atomic(0)
 
     func run() async throws {
+        let connections = Task { await recordConnections() }
+        defer { connections.cancel() }
         await withTaskGroup { group in
-            for (name, job) in assignment.workloads.flatMap(jobs(of:)) {
+            let all = assignment.workloads.flatMap { workload in jobs(of: workload).map { (workload, $0, $1) } }
+            for (workload, name, job) in all {
                 group.addTask {
                     var random = SeededGenerator(seed: assignment.seed(of: name))
                     // A worker that replaces another may start after the end of the run. It still runs each job once.
                     repeat {
                         do {
+                            try await restDuringSingleFaults(workload)
                             try await job(&random)
                         } catch {
                             // Retry after a failed acquisition or a lost lock. The journal has already recorded the
@@ -62,6 +67,7 @@ struct Work: Service {
         case .keySet: (1...4).map { ("single key \($0)", singleKeyOfSet) }
         case .overload: assignment.overloadCalls > 0 ? [("overload", overload)] : []
         case .scheduledJob: [("job", scheduledJob), ("job record", jobRecord)]
+        case .longHold: [("long hold", longHold)]
         }
     }
 
@@ -221,8 +227,9 @@ struct Work: Service {
         try await attempt(paths, permits: permits, isCounted: isCounted, for: holdLength(&random), acquire)
     }
 
+    /// - Parameter length: How long to hold the locks, or `nil` to hold them until the worker stops.
     func attempt(
-        _ paths: [String], permits: Int = 1, isCounted: Bool = true, for length: Duration,
+        _ paths: [String], permits: Int = 1, isCounted: Bool = true, for length: Duration?,
         _ acquire: (_ body: (Lease) async -> Void) async throws -> Void
     ) async throws {
         let contender = newContender(permits: permits)
@@ -242,7 +249,7 @@ struct Work: Service {
     }
 
     private func hold(
-        _ paths: [String], _ contender: Contender, _ lease: Lease, isCounted: Bool = true, for length: Duration
+        _ paths: [String], _ contender: Contender, _ lease: Lease, isCounted: Bool = true, for length: Duration?
     ) async {
         @Sendable func record(_ kind: LockHistory.Kind) { for path in paths { journal.write(path, kind) } }
         let granted = lease.validUntil
@@ -263,7 +270,7 @@ struct Work: Service {
                 if isCounted {
                     for path in paths { counters[path] = try? await ledger.begin(path, lease.fencingToken) }
                 }
-                try? await Task.sleep(for: length)
+                if let length { try? await Task.sleep(for: length) } else { try? await rest(until: assignment.end) }
                 // Real work takes time to stop, and only then can a lock that is handed over too early have two holders.
                 if shutdown.hasBegun { await Task { try? await Task.sleep(for: assignment.windDown) }.value }
                 // Deliberately write without checking the lease, so that stale writes reach the database.

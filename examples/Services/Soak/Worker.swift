@@ -27,6 +27,7 @@ struct WorkerAssignment: Assignment {
     var locksKeySet = false
     /// The number of concurrent calls in each of this worker's overload bursts.
     var overloadCalls = 0
+    var schedule = Schedule.overlapping
 }
 
 /// Runs a client and its workload in a service group, as an application would.
@@ -40,7 +41,7 @@ struct Worker: Sendable {
             file: "\(assignment.directory)/\(assignment.number)-\(getpid()).journal", start: assignment.start)
         work = Work(
             client: client, ledger: try Ledger(assignment.environment, assignment.disabledRule), journal: journal,
-            pauses: PauseDetector(journal: journal),
+            pauses: PauseDetector(journal: journal), saturation: SaturationDetector(journal: journal),
             shutdown: Shutdown(journal: journal, sessionTimeout: assignment.environment.sessionTimeout),
             assignment: assignment)
     }

@@ -8,4 +8,5 @@ enum Workload: String, Codable, CaseIterable, ExpressibleByArgument {
     case keySet = "key-set"
     case overload
     case scheduledJob = "scheduled-job"
+    case longHold = "long-hold"
 }

@@ -20,6 +20,17 @@ extension ExampleTests {
         #expect(workloads["inspections"] ?? 0 >= 4)
     }
 
+    @Test func singleFaultsCauseNoNeedlessLoss() async throws {
+        let soak = try await Example("soak").run(
+            "--minutes", "0.42", "--schedule", "single", "--workloads", "long-hold")
+        #expect(soak.status == .exited(0), "\(soak.verdict)")
+        let availability = try #require(soak.verdict["availability"] as? [String: Any])
+        let faults = try #require(availability["faults"] as? [String: [String: Int]])
+        #expect(faults["silence"]?["injected"] ?? 0 > 0)
+        // How many faults meet the conditions depends on the machine.
+        print("availability:", availability, "unavailable faults:", soak.verdict["unavailableFaults"] ?? "")
+    }
+
     /// This seed kills the first worker 0.1 s after its only burst is due.
     @Test func replacementWorkerRepeatsLastOverloadBurst() async throws {
         let soak = try await Example("soak").run(
