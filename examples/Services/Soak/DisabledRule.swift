@@ -1,10 +1,13 @@
 import ArgumentParser
 
 #if DEBUG
+@testable import ZooKeeper
 @testable import ZooKeeperLocks
+#else
+import ZooKeeper
 #endif
 
-/// A safety rule to disable, in order to verify that the soak test detects the resulting violations.
+/// A rule to disable, in order to verify that the soak test detects the resulting violations.
 enum DisabledRule: String, Codable, CaseIterable, ExpressibleByArgument {
     /// The database accepts every write, regardless of its token.
     case tokens
@@ -14,6 +17,15 @@ enum DisabledRule: String, Codable, CaseIterable, ExpressibleByArgument {
     case writers
     /// A worker that shuts down closes its client immediately, while its holders are still working.
     case shutdown
+    /// A client stays with a stalled server until its connection times out.
+    case failover
+
+    /// Disables this rule if it belongs to the client.
+    func apply(to configuration: inout ZooKeeperClient.Configuration) {
+        #if DEBUG
+        if self == .failover { configuration.failsOverEarly = false }
+        #endif
+    }
 
     /// Runs `body` with this rule disabled in the locks that it acquires.
     func apply(to body: () async throws -> Void) async throws {
@@ -25,7 +37,7 @@ enum DisabledRule: String, Codable, CaseIterable, ExpressibleByArgument {
         #endif
     }
 
-    /// Whether this build can disable the rule. The locks' own rules can be disabled only in debug builds.
+    /// Whether this build can disable the rule. The library's own rules can be disabled only in debug builds.
     var isPossible: Bool {
         #if DEBUG
         true

@@ -46,7 +46,7 @@ struct Soak: AsyncParsableCommand, Sendable {
     var length: Double?
 
     @Option(
-        help: "A safety rule to disable, to verify that violations are detected: tokens, order, writers or shutdown.")
+        help: "A rule to disable, to verify that violations are detected.")
     var leaveOut: DisabledRule?
 
     @Option(help: "A new directory for the journals and database. (default: temporary, kept after a violation)")

@@ -33,6 +33,7 @@ struct WorkerCommand: AsyncParsableCommand, Sendable {
     private func clientConfiguration() throws -> ZooKeeperClient.Configuration {
         var configuration = try assignment.environment.configuration("soak")
         if assignment.usesNIOTransport { configuration.transport = .nio }
+        assignment.disabledRule?.apply(to: &configuration)
         // Lost connections and lost leases are expected here, so do not log them.
         configuration.logger.logLevel = .critical
         return configuration

@@ -31,6 +31,21 @@ extension ExampleTests {
         print("availability:", availability, "unavailable faults:", soak.verdict["unavailableFaults"] ?? "")
     }
 
+    /// A busy machine may excuse the losses, but then the verdict must not claim to have tested a failover.
+    @Test func stallWithoutEarlyFailoverCausesNeedlessLoss() async throws {
+        let soak = try await Example("soak").run(
+            "--minutes", "0.22", "--schedule", "single", "--workloads", "long-hold", "--faults", "silence",
+            "--leave-out", "failover")
+        if let journals = soak.verdict["journals"] as? String { try FileManager.default.removeItem(atPath: journals) }
+        let availability = try #require(soak.verdict["availability"] as? [String: Any])
+        let needless = try #require(availability["needlessLosses"] as? Int)
+        let excused = try #require(availability["excusedLosses"] as? [String: Int])
+        let stalls = try #require((availability["faults"] as? [String: [String: Int]])?["silence"]?["neededFailover"])
+        #expect(needless > 0 || !excused.isEmpty)
+        #expect(needless >= stalls)
+        #expect(soak.status == .exited(needless > 0 ? 1 : 0))
+    }
+
     /// This seed kills the first worker 0.1 s after its only burst is due.
     @Test func replacementWorkerRepeatsLastOverloadBurst() async throws {
         let soak = try await Example("soak").run(
