@@ -276,6 +276,7 @@ if !isPortable {
             dependencies: [
                 "Locking", "ProcessControl", "TestSupport", "ZooKeeper", "ZooKeeperFaultKit", "ZooKeeperLocks",
                 "ZooKeeperTestKit", "fair-queue", "leader-election", "test-worker", "zklock", .logging, .subprocess,
+                .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
             ],
             // Everything but `Smoke` and `Support`.
             exclude: includesAllTests

@@ -85,6 +85,8 @@ struct ConnectionOptions: ParsableArguments {
         configuration.sessionTimeout =
             self.sessionTimeout ?? [sessionTimeout, service.sessionTimeout].compactMap { $0 }.max()
             ?? Self.defaultSessionTimeout
+        configuration.followsReconfiguration =
+            try Setting("ZOOKEEPER_FOLLOW_RECONFIGURATION", in: Environment.bytes)?.boolean() ?? false
         configuration.connectTimeout = .seconds(10)
         configuration.credentials = try credential().map { [$0] } ?? service.credentials
         configuration.tls = try tls.settings() ?? service.tls

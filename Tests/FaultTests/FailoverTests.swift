@@ -117,11 +117,10 @@ extension FaultTests {
         private func expectFailover(
             from faulty: String, to others: [String], test: String = #function, after fault: () async throws -> Void
         ) async throws {
-            // The other names appear later, so that the holders start on the faulty server.
+            // The other names appear later, so that the holders start on the faulty server and must resolve them again.
             let names = NameRecords([faulty] + others.map { _ in nil })
             try await FailoverHolders.with(names, test: test) { holders in
                 for (index, address) in others.enumerated() { names.set(index + 1, to: address) }
-                for client in holders.clients { client.keeper.lookUpServers() }
                 try await fault()
                 for _ in 0..<2 { try await holders.waitForRenewal() }
                 await flushLog()

@@ -88,7 +88,8 @@ extension CClientTransport {
         var (socket, interest, wait) = (Int32(-1), Int32(0), timeval())
         let wasOffering = inbox.loan.isOffering
         guard c.zookeeper_interest(pointer, &socket, &interest, &wait) == ZOK.rawValue else { return }
-        // A new socket may already have reported that it is readable, which it does only once.
+        // Call again after an offer. The C client may have requested a pause instead of taking the socket, or the socket
+        // may already have reported that it is readable.
         inbox.alarm.set(to: wasOffering ? .now : .now + .seconds(wait.tv_sec) + .microseconds(wait.tv_usec))
     }
 }

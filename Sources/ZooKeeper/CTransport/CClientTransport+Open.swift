@@ -7,7 +7,8 @@ extension CClientTransport {
     /// The only address that the C client knows. Nothing is ever sent to it.
     static let placeholder = "127.255.255.254:1"
 
-    /// With an even number of entries, the C client never pauses between its attempts (ZOOKEEPER-2466).
+    /// The multi-threaded build pauses after the last entry has failed. It advances by two entries (ZOOKEEPER-2466), and
+    /// so never pauses with this list, provided that its very first attempt fails.
     private static let servers = "\(placeholder),\(placeholder)"
 
     /// Creates the handle, which starts connecting. Events may arrive before this method returns.

@@ -22,6 +22,7 @@ final class SocketLoan: Sendable {
 
     private let state = Locked(State())
     private let change = Latch()
+    private let hasBorrowed = Locked(false)
 
     /// Why the latest loan ended.
     var failure: ConnectionFailure { state.withLock { $0.failure } }
@@ -41,6 +42,12 @@ final class SocketLoan: Sendable {
 
     /// Returns the offered socket to the C client, or -1, which makes it fail all of its pending requests.
     func borrow(for inbox: Inbox) -> Int32 {
+        // See `CClientTransport.servers`.
+        let isFirst = hasBorrowed.withLock { hasBorrowed in
+            defer { hasBorrowed = true }
+            return !hasBorrowed
+        }
+        if isFirst, inbox.client.isThreaded { return -1 }
         let c = inbox.client.c
         let (descriptor, wasSilent, hasEnded) = state.withLock { state in
             // If the C client (3.8.0) cannot send a request, it closes the connection without reporting that.

@@ -25,10 +25,8 @@ extension PolicyDrivenTransport {
         updatePolicy { $0.replaceTargets(targets, chance: .random(in: 0..<1)) }
     }
 
-    func leaveServer(because reason: Departure.Reason, for preferred: ServerTarget?) {
-        updatePolicy { $0.leave(because: reason, for: preferred) }
-    }
-
+    func leaveServer(because reason: Departure.Reason) { updatePolicy { $0.leave(because: reason) } }
+    func failOver(to target: ServerTarget) { updatePolicy { $0.failOver(to: target, at: .now) } }
     func suspendConnection() { updatePolicy { $0.suspend() } }
     func resumeConnection() { updatePolicy { $0.resume() } }
 

@@ -29,8 +29,11 @@ protocol NetworkTransport: Transport {
     /// Replaces the servers, and leaves any other. The transport may also move to balance the load.
     func replaceTargets(_ targets: [ServerTarget])
 
-    /// Closes the established connection, if there is one, and resumes the session elsewhere, starting with `preferred`.
-    func leaveServer(because reason: Departure.Reason, for preferred: ServerTarget?)
+    /// Closes the established connection, if there is one, and resumes the session elsewhere.
+    func leaveServer(because reason: Departure.Reason)
+
+    /// Leaves a stalled connection for a server that is known to work.
+    func failOver(to target: ServerTarget)
 
     /// Sends `request` to a numeric address outside the session, and blocks until the first bytes of the response have
     /// arrived; see `PortProbe`.

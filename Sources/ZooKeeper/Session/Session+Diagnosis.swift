@@ -9,7 +9,7 @@ extension Session {
         // The server closes the connection next. The C client would reconnect and be rejected indefinitely.
         if error.code.requiresAuthentication, connectionStatus == .connected { end(error.code) }
         // A late handshake has taken the session to another server. Only a new handshake takes it back.
-        if error.code == .sessionMoved { transport.network?.leaveServer(because: .sessionMoved, for: nil) }
+        if error.code == .sessionMoved { transport.network?.leaveServer(because: .sessionMoved) }
         if error.code.isBusy {
             core.withLock { $0.lastBusyResponse = (error.code, .now) }
             transport.network?.log.reportBusyServer(error.code)

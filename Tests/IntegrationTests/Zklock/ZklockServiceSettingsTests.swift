@@ -40,6 +40,7 @@ import ZooKeeperTestKit
     @Test(arguments: [
         ("ZOOKEEPER_TLS_ENABLED=maybe", "tls.enabled is not a Boolean"),
         ("ZOOKEEPER_SESSION_TIMEOUT=30000", "ZOOKEEPER_SESSION_TIMEOUT must be"),
+        ("ZOOKEEPER_FOLLOW_RECONFIGURATION=maybe", "is neither true nor false"),
         ("ZOOKEEPER_TRANSPORT=tcp", "'tcp' is not a valid ZOOKEEPER_TRANSPORT"),
         ("ZOOKEEPER_SERVERS=user@host", "ZOOKEEPER_SERVERS: "),
     ])

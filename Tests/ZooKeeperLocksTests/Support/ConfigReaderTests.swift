@@ -14,7 +14,9 @@ import ZooKeeper
             "ZOOKEEPER_SERVERS": "zk1:2181,zk2:2181/shop", "ZOOKEEPER_SESSION_TIMEOUT": "15",
             "ZOOKEEPER_REQUEST_TIMEOUT": "2.5", "ZOOKEEPER_CONNECT_TIMEOUT": "3", "ZOOKEEPER_USER": "shop",
             "ZOOKEEPER_PASSWORD": "secret", "ZOOKEEPER_EPHEMERAL_LIMIT": "500000",
+            "ZOOKEEPER_FOLLOW_RECONFIGURATION": "true",
         ])
+        #expect(all.followsReconfiguration)
         #expect(all.maximumEphemeralBytes == 500_000)
         #expect(all.servers == "zk1:2181,zk2:2181/shop")
         #expect(all.sessionTimeout == .seconds(15))
@@ -23,7 +25,7 @@ import ZooKeeper
         #expect(all.credentials == [.digest(user: "shop", password: "secret")])
         let few = try read(["ZOOKEEPER_SERVERS": "zk1"])
         #expect(few.sessionTimeout == ZooKeeperClient.Configuration(servers: "zk1").sessionTimeout)
-        #expect(few.credentials.isEmpty)
+        #expect(few.credentials.isEmpty && !few.followsReconfiguration)
     }
 
     private func read(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws -> ZooKeeperClient.Configuration {

@@ -35,16 +35,26 @@ import ZooKeeperTestKit
         #expect(network.dials.count == 3 && network.handshakes == ["a:1"] && network.now == 1200)
     }
 
-    @Test func everySilentServerIsSkippedAfterASecond() {
+    @Test func everySilentServerIsSkippedEarly() {
         var network = VirtualNetwork([("a:1", .silent), ("b:1", .silent), ("c:1", .works())])
         network.run()
-        #expect(network.server == "c:1" && network.dialTimes == [0, 1040, 2080])
+        #expect(network.server == "c:1" && network.dialTimes == [0, 1040, 2580])
     }
 
-    @Test(arguments: [(false, 4), (true, 7)]) func slowEnsembleGetsMoreTimeInLaterRounds(hasLease: Bool, count: Int) {
-        var network = VirtualNetwork(["a:1", "b:1", "c:1"].map { ($0, .works(handshake: 3000)) }, hasLease: hasLease)
+    @Test(arguments: [(1200, 2240), (3000, 7120)], [false, true])
+    func slowEnsembleGetsMoreTimeInLaterAttempts(times: (handshake: Int, total: Int), hasLease: Bool) {
+        var network = VirtualNetwork(
+            ["a:1", "b:1", "c:1"].map { ($0, .works(handshake: times.handshake)) }, hasLease: hasLease)
         network.run()
-        #expect(network.server != nil && network.handshakes.count == count)
+        #expect(network.server != nil && network.now == times.total)
+    }
+
+    @Test func failoverThroughALoadBalancerHasTimeForThreeAttempts() {
+        var network = VirtualNetwork.connected("a:1")
+        network.servers["a:1"] = .silent
+        network.policy.failOver(to: ServerTarget("a:1"), at: network.instant)
+        network.run(until: 1500)
+        #expect(network.handshakes.count == 3)
     }
 
     @Test func silentServerIsAvoidedWhileTheOthersElectALeader() {
@@ -88,9 +98,9 @@ import ZooKeeperTestKit
     @Test func failoverGoesToTheProbedServerAndTriesTheStalledOneLast() {
         var network = VirtualNetwork.connected("a:1", "b:1", "c:1")
         network.servers = ["b:1": .refuses, "c:1": .refuses]
-        network.policy.leave(because: .stalled, for: ServerTarget("c:1"))
+        network.policy.failOver(to: ServerTarget("c:1"), at: network.instant)
         network.run()
-        #expect(network.dials == ["c:1", "b:1", "a:1"])
+        #expect(network.dials.prefix(3) == ["c:1", "b:1", "c:1"] && network.server == "a:1")
         #expect(network.policy.departure == Departure(server: ServerRoute(address: "a:1"), reason: .stalled))
     }
 
@@ -141,7 +151,7 @@ import ZooKeeperTestKit
                 ((Bool.random(using: &random) ? "::1:" : "a:") + "\($0)", $1)
             }
             var network = VirtualNetwork(servers, hasLease: .random(using: &random))
-            network.run(until: 8000)
+            network.run(until: 10_000)
             #expect(network.server != nil && network.open.count == 1, "\(servers)")
         }
     }

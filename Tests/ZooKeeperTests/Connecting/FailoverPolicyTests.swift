@@ -11,8 +11,11 @@ import Testing
 
     /// - Parameters:
     ///   - responses: When the session's own server responds. The last response is that of the heartbeat.
+    ///   - connectsAt: When the other servers start to accept probes.
     ///   - commit: Returns when a commit that a probe sends at the given time completes, or `nil` if it fails.
-    private func run(available: Int = 3400, responses: [Int] = [8000], commit: (Int) -> Int? = { $0 + 10 }) -> Outcome {
+    private func run(
+        available: Int = 3400, responses: [Int] = [8000], connectsAt: Int = 0, commit: (Int) -> Int? = { $0 + 10 }
+    ) -> Outcome {
         func instant(_ time: Int) -> Uptime { .origin + .milliseconds(time) }
         var (policy, outcome, now, pending) = (FailoverPolicy(jitter: 0), Outcome(), 0, Int?.none)
         var isProbeOpen = false
@@ -25,7 +28,7 @@ import Testing
                 #expect(!isProbeOpen)
                 isProbeOpen = true
                 outcome.probes.append(now)
-                fallthrough
+                pending = max(now, connectsAt)
             case .commitOnProbe:
                 pending = commit(now)
                 if pending == nil { policy.recordProbeFailure() }
@@ -33,7 +36,10 @@ import Testing
             case .move: outcome.move = now
             case .wait(let due?):
                 now = min(max(now + 1, Int((due - .origin).milliseconds)), pending ?? .max)
-                if now == pending, pending.take() != nil { policy.recordCommit(at: instant(now)) }
+                if now == pending, pending.take() != nil {
+                    policy.recordCommit(at: instant(now))
+                    policy.recordConnection()
+                }
             case .wait(nil):
                 #expect(!isProbeOpen)
                 return outcome
@@ -55,8 +61,17 @@ import Testing
 
     @Test func pauseOfAllServersCausesOneProbeAndNoMoveEvenIfOursResumesLast() {
         for pause in stride(from: 100, through: 7000, by: 50) {
-            #expect(run(responses: [pause + 800]) { max($0, pause) + 1 } == Outcome(probes: [850]), "\(pause)")
+            #expect(run(responses: [pause + 800], connectsAt: pause) == Outcome(probes: [850]), "\(pause)")
         }
+    }
+
+    @Test func probeThatConnectsButDoesNotCommitIsReplacedInTime() {
+        #expect(run { $0 < 1000 ? 60_000 : $0 + 10 } == Outcome(probes: [850, 1700], move: 2570))
+    }
+
+    @Test func slowEnsembleGetsAtMostTwoProbesPerSessionTimeout() {
+        let responses = Array(stride(from: 1200, through: 24_000, by: 1200))
+        #expect(run(available: 60_000, responses: responses) { $0 + 1200 }.probes.count == 4)
     }
 
     @Test func failedProbesAreRepeatedAtIntervals() {

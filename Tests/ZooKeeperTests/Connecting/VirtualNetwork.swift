@@ -62,7 +62,7 @@ struct VirtualNetwork {
             case .wait(let due):
                 guard let due else { return }
                 events.sort { $0.time < $1.time }
-                let next = min(Int((due - .origin).milliseconds), events.first?.time ?? .max)
+                let next = min(max(now + 1, Int((due - .origin).milliseconds)), events.first?.time ?? .max)
                 now = max(now, min(next, limit))
                 guard next <= limit else { return }
                 if events.first?.time == next { events.removeFirst().apply(&policy, instant) }

@@ -60,7 +60,10 @@ final class Gateway: Sendable {
         handshake.onProgress(.negotiating)
         let (channel, response) = try HandshakeGate.shared.pass(
             to: attempt.target.route, whileOpen: inner, onProgress: { handshake.onProgress(nil) }, handshake.run)
-        try Relay(server: channel, client: inner, response: response).start()
+        let relay = Relay(server: channel, client: inner, response: response) { [weak transport] in
+            transport?.updatePolicy { $0.recordFailure(attempt, .timedOut, at: .now) }
+        }
+        try relay.start()
     }
 }
 
@@ -71,7 +74,7 @@ extension Gateway.Security {
     init?(tls: TLS?, sasl: SASL?) throws(ZooKeeperError) {
         guard tls != nil || sasl != nil else { return nil }
         let client = try CClient.opened()
-        // The multi-threaded build connects and sends on its own thread, before its socket could be replaced.
+        // The gateway is tested only with the single-threaded build.
         guard !client.isThreaded else {
             throw ZooKeeperError(
                 .libraryMissing, operation: "connect",

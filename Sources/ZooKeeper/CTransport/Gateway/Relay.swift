@@ -19,11 +19,15 @@ final class Relay: Sendable {
 
     private let server: ServerChannel
     private let client: StreamSocket
+    private let onTimeout: @Sendable () -> Void
     private let state: Locked<State>
 
-    /// - Parameter response: The bytes that the C client receives first.
-    init(server: ServerChannel, client: StreamSocket, response: [UInt8]) {
-        (self.server, self.client) = (server, client)
+    /// - Parameters:
+    ///   - response: The bytes that the C client receives first.
+    ///   - onTimeout: Called if the kernel ends the connection. The C client sees only that its socket is closed.
+    init(server: ServerChannel, client: StreamSocket, response: [UInt8], onTimeout: @escaping @Sendable () -> Void = {})
+    {
+        (self.server, self.client, self.onTimeout) = (server, client, onTimeout)
         state = Locked(State(unsentToClient: response[...]))
     }
 
@@ -52,6 +56,7 @@ final class Relay: Sendable {
                 let isServerDrained = try forwardResponses(&state.unsentToClient)
                 return try forwardRequests() && isServerDrained
             } catch {
+                if error == .timedOut { onTimeout() }
                 end(&state)
                 return true
             }

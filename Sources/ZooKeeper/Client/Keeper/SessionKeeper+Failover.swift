@@ -9,6 +9,8 @@ extension SessionKeeper {
         var probe: Session?
         /// The number of probes that have been closed, which also identifies the current one.
         var probeCount = 0
+        /// The server of the previous probe, if that was closed while the silence continued.
+        var suspect: ServerTarget?
     }
 
     /// Performs the policy's actions. Call this on the timer thread.
@@ -26,9 +28,11 @@ extension SessionKeeper {
             case .commitOnProbe: if let probe { commit(on: probe, number) }
             case .move:
                 guard let target = probe?.transport.network?.connectedTarget else { continue }
-                session?.transport.network?.leaveServer(because: .stalled, for: target)
+                session?.transport.network?.failOver(to: target)
             case .closeProbe:
+                let suspect = silence == nil ? nil : probe?.transport.network?.connectedTarget
                 let closed = failover.withLock { failover in
+                    failover.suspect = suspect
                     failover.probeCount += 1
                     return failover.probe.take()
                 }
@@ -49,15 +53,26 @@ extension SessionKeeper {
 
     /// The session's own address comes last. It may be a load balancer, or only the one connection may have stalled.
     private func openFailoverProbe(_ number: Int, limit: Duration) {
-        guard let targets = currentSession?.transport.network?.targets,
-            let probe = try? openTemporarySession(to: targets, urgentLimit: limit, observer: { _, _ in })
-        else { return recordProbeResult(number, hasCommitted: false) }
+        let (known, suspect) = (currentSession?.transport.network?.targets ?? [], failover.withLock { $0.suspect })
+        let targets = known.filter { $0 != suspect } + known.filter { $0 == suspect }
+        // Behind a load balancer, it can take several attempts to reach another server.
+        let limit = targets.count == 1 ? limit / 2 : limit
+        guard let probe = try? openTemporarySession(to: targets, urgentLimit: limit, observer: { _, _ in }) else {
+            return record(forProbe: number) { $0.recordProbeFailure() }
+        }
         let isWanted = failover.withLock { failover in
             if failover.probeCount == number { failover.probe = probe }
             return failover.probeCount == number
         }
         guard isWanted else { return probe.end(.closed) }
-        commit(on: probe, number)
+        let (_, status) = probe.observe { [weak self] event in
+            self?.record(forProbe: number) {
+                event == .connected(epoch: 1) ? $0.recordConnection() : $0.recordProbeFailure()
+            }
+        }
+        if status != .connecting {
+            record(forProbe: number) { status == .connected ? $0.recordConnection() : $0.recordProbeFailure() }
+        }
         refreshAddresses()
     }
 
@@ -65,16 +80,13 @@ extension SessionKeeper {
     /// leader commits it even if its check fails.
     private func commit(on probe: Session, _ number: Int) {
         probe.submit(.commit([.check(.root, version: nil)]), deadline: .now + probe.timeout) { [weak self] result in
-            self?.recordProbeResult(number, hasCommitted: result.isResponse)
+            self?.record(forProbe: number) { result.isResponse ? $0.recordCommit(at: .now) : $0.recordProbeFailure() }
         }
     }
 
-    private func recordProbeResult(_ number: Int, hasCommitted: Bool) {
+    private func record(forProbe number: Int, _ event: @escaping @Sendable (inout FailoverPolicy) -> Void) {
         TimerThread.shared.schedule(at: .now) { [self] in
-            failover.withLock { failover in
-                guard failover.probeCount == number else { return }
-                hasCommitted ? failover.policy.recordCommit(at: .now) : failover.policy.recordProbeFailure()
-            }
+            failover.withLock { if $0.probeCount == number { event(&$0.policy) } }
             checkForStall()
         }
     }

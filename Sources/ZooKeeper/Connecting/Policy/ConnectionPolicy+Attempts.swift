@@ -39,14 +39,20 @@ extension ConnectionPolicy {
 
     mutating func beginHandshake(at now: Uptime) -> Attempt {
         let attempt = opened.removeFirst()
-        // A server that was silent before may only be slow. Without a lease to keep, it is better to wait for it.
-        let growth = 1 << min(rotation.silenceCount(of: attempt.target) * (urgentLimit == nil ? 4 : 1), 12)
         // The worker threads may all be waiting for the KDC still, in which case this attempt reports nothing.
         let isBlocked = outcomes.failures.values.contains { $0.explanation == ConnectionFailure.silentKDC.explanation }
         handshake = Handshake(
-            attempt: attempt, start: now, lastProgress: now, limit: baseLimit * growth,
+            attempt: attempt, start: now, lastProgress: now, limit: handshakeLimit(for: attempt.target),
             stage: isBlocked ? .waitingForKDC : .negotiating)
         return attempt
+    }
+
+    /// Each silent handshake makes it likelier that the ensemble is only slow, so the next one gets more time.
+    private func handshakeLimit(for target: ServerTarget) -> Duration {
+        let isRepeated = rotation.silenceCount(of: target) > 0
+        // A new session has no lease to keep, and each handshake that it abandons leaves a session on the servers.
+        if isRepeated, urgentLimit == nil { return sessionTimeout }
+        return (0..<min(rotation.silenceCount, isRepeated ? 20 : 1)).reduce(baseLimit) { limit, _ in limit * 3 / 2 }
     }
 
     /// Gives the next round trip of a secure handshake the full time.

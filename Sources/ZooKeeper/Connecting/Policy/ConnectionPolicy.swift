@@ -62,7 +62,7 @@ struct ConnectionPolicy: Sendable {
     private(set) var departure: Departure?
     var queuedActions: [Action] = []
     var earliestDial = Uptime.origin
-    /// How long a server has for its first response, if a lease depends on connecting quickly.
+    /// How long a server has for its first response, or `nil` for a new session, on which no lease depends yet.
     var urgentLimit: Duration?
     private var lastNumber: UInt32 = 0
     private var suspensionCount = 0
@@ -111,12 +111,24 @@ struct ConnectionPolicy: Sendable {
         updateUserTimeout()
     }
 
-    /// Closes the established connection, if there is one. The next attempt goes to `preferred`.
-    mutating func leave(because reason: Departure.Reason, for preferred: ServerTarget? = nil) {
+    /// Closes the established connection, if there is one.
+    mutating func leave(because reason: Departure.Reason) {
         guard let left = connection.take() else { return }
         departure = Departure(server: left.target.route, reason: reason)
         queuedActions.append(.close(left))
-        rotation.moveToFront { $0 == preferred }
+    }
+
+    /// Leaves a stalled connection for a server that is known to work.
+    mutating func failOver(to target: ServerTarget, at now: Uptime) {
+        guard let stalled = connection?.target else { return }
+        leave(because: .stalled)
+        rotation.moveToFront { $0 == target }
+        if target == stalled {
+            // A load balancer may choose the stalled server again, so leave time for several attempts.
+            urgentLimit = sessionTimeout / 32
+        } else {
+            rotation.update(stalled) { [baseLimit] in $0.avoidedUntil = now + baseLimit * 2 }
+        }
     }
 
     /// A machine that no longer acknowledges packets is left after 1/8 of the session timeout, if there is another.

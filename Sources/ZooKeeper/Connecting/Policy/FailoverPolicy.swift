@@ -13,7 +13,7 @@
 /// The probe's responses arrive on the same event loop as the session's, so a busy client cannot overlook a response.
 struct FailoverPolicy: Sendable {
     enum Action: Hashable, Sendable {
-        /// Open a probe that gives each server this long to respond, and commit on it.
+        /// Open a probe that gives each server this long to respond.
         case openProbe(limit: Duration)
         case commitOnProbe
         case closeProbe
@@ -24,17 +24,19 @@ struct FailoverPolicy: Sendable {
     }
 
     private enum Phase: Sendable {
-        case idle(notBefore: Uptime)
-        case firstCommit
-        case pausing(since: Uptime)
-        case secondCommit
+        case idle
+        case connecting
+        /// The first commit is due immediately, and the second one step after the first has succeeded.
+        case ready(lastCommit: Uptime?)
+        case committing(since: Uptime, isSecond: Bool)
         case confirmed
         case finished
     }
 
-    private var phase = Phase.idle(notBefore: .origin)
-    /// The start of the silence that the probe was opened for.
-    private var probedSilence = Uptime.origin
+    private var phase = Phase.idle
+    /// When the latest probe was opened, and for which silence.
+    private var probe: (start: Uptime, silence: Session.Silence)?
+    private var earliestProbe = Uptime.origin
     private let jitter: Double
 
     /// - Parameter jitter: A random number in `0..<1`, which keeps the clients of one server from probing together.
@@ -42,35 +44,47 @@ struct FailoverPolicy: Sendable {
 
     /// - Parameter silence: The current silence, or `nil` if no heartbeat is waiting for a response.
     mutating func nextAction(at now: Uptime, during silence: Session.Silence?) -> Action {
-        if case .idle(let notBefore) = phase {
+        if case .idle = phase {
             guard let silence else { return .wait(until: nil) }
-            let due = max(notBefore, silence.start + silence.step * (1 - jitter / 5))
+            let due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
             guard now >= due else { return .wait(until: due) }
-            (phase, probedSilence) = (.firstCommit, silence.start)
+            (phase, probe, earliestProbe) = (.connecting, (now, silence), now + silence.step / 2)
             return .openProbe(limit: silence.step)
         }
-        guard let silence, silence.start == probedSilence else {
-            phase = .idle(notBefore: now)
-            return .closeProbe
-        }
+        guard let silence, silence.start == probe?.silence.start else { return closeNeedlessProbe() }
         switch phase {
-        case .idle, .firstCommit, .secondCommit: return .wait(until: now + silence.step)
-        case .pausing(let start):
-            guard now >= start + silence.step else { return .wait(until: start + silence.step) }
-            phase = .secondCommit
+        case .connecting: return .wait(until: now + silence.step)
+        case .ready(let lastCommit):
+            if let lastCommit, now < lastCommit + silence.step { return .wait(until: lastCommit + silence.step) }
+            phase = .committing(since: now, isSecond: lastCommit != nil)
             return .commitOnProbe
+        case .committing(let start, _) where now < start + silence.step: return .wait(until: start + silence.step)
         case .confirmed:
             phase = .finished
             return .move
-        case .finished:
-            phase = .idle(notBefore: now + silence.step / 2)
+        case .idle, .committing, .finished:
+            phase = .idle
             return .closeProbe
         }
     }
 
+    private mutating func closeNeedlessProbe() -> Action {
+        switch phase {
+        case .connecting, .ready(lastCommit: nil), .committing(_, isSecond: false):
+            // The probe was no faster, so the whole ensemble is slow. Do not add a probe to each of its heartbeats.
+            if let probe { earliestProbe = probe.start + probe.silence.timeout / 2 }
+        case .idle, .ready, .committing, .confirmed, .finished: break
+        }
+        phase = .idle
+        return .closeProbe
+    }
+
+    mutating func recordConnection() {
+        if case .connecting = phase { phase = .ready(lastCommit: nil) }
+    }
+
     mutating func recordCommit(at now: Uptime) {
-        if case .firstCommit = phase { phase = .pausing(since: now) }
-        if case .secondCommit = phase { phase = .confirmed }
+        if case .committing(_, let isSecond) = phase { phase = isSecond ? .confirmed : .ready(lastCommit: now) }
     }
 
     mutating func recordProbeFailure() {

@@ -14,6 +14,7 @@ struct ServerRotation: Sendable {
     private var servers: [Server] = []
 
     var targets: [ServerTarget] { servers.map(\.target) }
+    var silenceCount: Int { servers.reduce(0) { $0 + $1.silenceCount } }
 
     /// Replaces the servers, and puts the new ones first. Returns whether there are any new ones.
     @discardableResult

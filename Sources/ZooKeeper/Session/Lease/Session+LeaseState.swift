@@ -71,6 +71,8 @@ extension Session {
         /// session timeout, which may be much shorter than the requested timeout. With a larger margin, no lease would
         /// ever be long enough for a grant.
         let stopMargin: Duration
+        /// The stop margin, or the larger margin at which the holders stop by themselves.
+        let holderMargin: Duration
         /// The remaining lease time that a new grant requires: the stop margin, plus time for the two quorum writes
         /// that extend the lease.
         let minimumRemaining: Duration
@@ -91,13 +93,13 @@ extension Session {
         init(_ clock: LeaseClock<Uptime>, _ settings: LeaseSettings) {
             let timeout = clock.timeout
             stopMargin = min(settings.stopMargin ?? timeout / 20, timeout / 4)
-            minimumRemaining =
-                max(stopMargin, min(settings.minimumLeaseForHolder, timeout / 3)) + clock.writeSpacing * 1.5
+            holderMargin = max(stopMargin, min(settings.minimumLeaseForHolder, timeout / 3))
+            minimumRemaining = holderMargin + clock.writeSpacing * 1.5
             period = timeout / Session.renewalsPerTimeout
             confirmation = clock.writeSpacing * 1.05
             serverPause = timeout / 4
             freshness = period + serverPause + timeout / 20
-            longestGap = timeout - clock.relayAllowance - confirmation * 2 - stopMargin
+            longestGap = timeout - clock.relayAllowance - confirmation * 2 - holderMargin
         }
     }
 
@@ -163,7 +165,7 @@ extension Session {
 
         var silence: Silence? {
             guard isHeartbeatInFlight else { return nil }
-            let extraMargin = max(.zero, settings.minimumLeaseForHolder - intervals.stopMargin)
+            let extraMargin = intervals.holderMargin - intervals.stopMargin
             return Silence(start: silenceStart, deadline: deadline.map { $0 - extraMargin }, timeout: clock.timeout)
         }
 

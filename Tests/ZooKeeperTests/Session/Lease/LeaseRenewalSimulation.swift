@@ -25,9 +25,9 @@ struct LeaseRenewalSimulation {
     /// reschedule it.
     private var timer = 0.0
 
-    init(stopMargin: Duration? = nil, latency: Double = 0.01) {
+    init(stopMargin: Duration? = nil, holderMargin: Duration = .zero, latency: Double = 0.01) {
         var settings = Session.LeaseSettings()
-        settings.stopMargin = stopMargin
+        (settings.stopMargin, settings.minimumLeaseForHolder) = (stopMargin, holderMargin)
         self.latency = latency
         renewal = Session.LeaseRenewal(settings, timeout: .seconds(12))
         renewal.clock.recordNoConnection(at: start)
@@ -36,8 +36,8 @@ struct LeaseRenewalSimulation {
     }
 
     /// Creates a session that held two locks briefly and was then idle for the given number of seconds.
-    init(idleFor seconds: Double, latency: Double = 0.01) {
-        self.init(latency: latency)
+    init(idleFor seconds: Double, holderMargin: Duration = .zero, latency: Double = 0.01) {
+        self.init(holderMargin: holderMargin, latency: latency)
         for time in [0.1, 13.2, 14.4] {
             advance(until: time)
             write()
@@ -61,7 +61,8 @@ struct LeaseRenewalSimulation {
         while true {
             let nextResponse = inFlight.first.map(responseTime) ?? .infinity
             now = max(now, min(timer, nextResponse, end))
-            if let deadline = renewal.deadline, deadline <= at(now) { lossTime = lossTime ?? now }
+            let extraMargin = renewal.intervals.holderMargin - renewal.intervals.stopMargin
+            if let deadline = renewal.deadline, deadline - extraMargin <= at(now) { lossTime = lossTime ?? now }
             if nextResponse <= now {
                 let request = inFlight.removeFirst()
                 renewal.recordResponse(from: at(request.sent), to: at(now), isQuorumWrite: request.isWrite)

@@ -37,10 +37,11 @@ import Testing
     }
 
     /// A lease that counts from before the outage can have enough time left for a grant, but not for its own renewal.
-    @Test(arguments: [true, false]) func lockThatIsGrantedAfterALongOutageIsKept(reconnects: Bool) {
+    @Test(arguments: [true, false], [Duration.zero, .seconds(3)])
+    func lockThatIsGrantedAfterALongOutageIsKept(reconnects: Bool, holderMargin: Duration) {
         for outage in stride(from: 0.5, to: 10, by: 0.25) {
             for idle in [0.3, 1, 1.7] {
-                var session = LeaseRenewalSimulation(idleFor: 10 + idle)
+                var session = LeaseRenewalSimulation(idleFor: 10 + idle, holderMargin: holderMargin)
                 if reconnects { session.reconnect(after: outage) } else { session.pauseServers(for: outage) }
                 let recovery = session.now
                 session.write()
