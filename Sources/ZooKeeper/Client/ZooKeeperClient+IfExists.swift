@@ -98,8 +98,7 @@ extension ZooKeeperClient {
     /// Reads a znode to determine the outcome of a write whose response was lost. Returns `nil` if the znode does not
     /// exist.
     ///
-    /// By the time of the read, the write has either been executed or never will be. The servers either reject requests
-    /// left over from an earlier connection or execute them before the `sync`.
+    /// The read shows the write if it has been executed. If not, a stalled server may still forward it later.
     ///
     /// - Throws: `loss`, unless it is a lost connection or an expired session with an unknown outcome. Also throws
     ///   `loss` if the read fails.

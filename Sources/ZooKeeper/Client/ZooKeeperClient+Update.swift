@@ -82,16 +82,21 @@ extension ZooKeeperClient {
     ///
     /// - Returns: `false` if the data was not written and the caller must read the znode again.
     private func replace(_ path: NodePath, _ previous: Stat, by data: [UInt8]) async throws(ZooKeeperError) -> Bool {
-        do throws(ZooKeeperError) {
-            try await set(path, data: data, version: previous.version)
-            return true
-        } catch {
-            if error.code == .badVersion || error.code == .noNode { return false }
-            // Retry only if the znode is unchanged. A new version could come from this write or from another client's.
-            guard let current = try await readBack(path, after: error), current.stat.czxid == previous.czxid,
-                current.stat.version == previous.version
-            else { throw error }
-            return false
+        var loss: ZooKeeperError?
+        while true {
+            do throws(ZooKeeperError) {
+                try await set(path, data: data, version: previous.version)
+                return true
+            } catch {
+                let hasChanged = error.code == .badVersion || error.code == .noNode
+                // A new version could come from the lost write, even long afterwards, or from another client's.
+                if let loss, hasChanged { throw loss }
+                if hasChanged { return false }
+                guard let current = try await readBack(path, after: error), current.stat.czxid == previous.czxid,
+                    current.stat.version == previous.version
+                else { throw error }
+                loss = error
+            }
         }
     }
 }

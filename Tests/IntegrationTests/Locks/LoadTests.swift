@@ -2,10 +2,10 @@ import Logging
 import Synchronization
 import TestSupport
 import Testing
-import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 /// Tests behaviour under load, faults and races. The suite is serialized because some tests measure the whole process.
 @Suite(.startsServers, .serialized) struct LoadTests {
@@ -168,15 +168,15 @@ import ZooKeeperTestKit
                 }
                 let session = try #require(client.keeper.currentSession)
                 func observers() -> Int { session.core.withLock { $0.observers.count } }
-                // A contender that does not know whether its create succeeded checks again after 1/3 of the session
-                // timeout.
+                // Two observers stay: the client, and the tracker of late creates, which the faults may not have started.
+                session.abandonCreate(of: try NodePath("/unused"), logger: client.configuration.logger) { _ in }
                 let end = ContinuousClock.now + client.configuration.sessionTimeout
-                while observers() > 1, ContinuousClock.now < end { try await Task.sleep(for: .milliseconds(50)) }
+                while observers() > 2, ContinuousClock.now < end { try await Task.sleep(for: .milliseconds(50)) }
                 let left = try await client.children(lock.path)
                 #expect(left == [])
                 let counts = session.core.withLock { ($0.watches.count, $0.requests.count) }
                 print("chaos: watches, requests \(counts), observers \(observers()), \(end - .now) left")
-                #expect(observers() <= 1)
+                #expect(observers() == 2)
             }
         }
     }

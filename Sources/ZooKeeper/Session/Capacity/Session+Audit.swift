@@ -32,7 +32,7 @@ extension Session {
     private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
         let start = Uptime.now
         var missing: [NodePath] = []
-        // After a write has completed, the outcome of every earlier write is final.
+        // After a write has completed, every earlier write has too, unless a stalled server forwards it late.
         if await perform(.commit([.check(.root, version: nil)]), deadline: .now + timeout).isServerResponse {
             missing = await notOwned(snapshot.paths)
             core.withLock { [missing] core in

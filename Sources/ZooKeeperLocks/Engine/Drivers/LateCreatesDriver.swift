@@ -21,6 +21,8 @@ extension Session {
                     deleteInBackground(node, logger: logger, then: deleted)
                 }
             } else if !failure.isTransient {
+                if failure.code == .notAuthorized { addOrphanedNode(String(node.name), at: node.parent ?? .root) }
+                countOrphan(node, isNameKnown: true)
                 logger.report(
                     .error, "could not delete an unused znode; it remains until the session ends",
                     metadata: ["zookeeper.lock.node": "\(node)", "zookeeper.lock.error": "\(failure.code)"])

@@ -122,6 +122,31 @@ import Testing
         }
     }
 
+    @Test func lateWriteDoesNotMakeAnUpdateApplyItsChangeTwice() async throws {
+        let ensemble = InterceptedEnsemble()
+        try await ensemble.with { other, _ in
+            try await ensemble.with { client, interceptor in
+                let (path, forwarder) = (try NodePath("/count"), try #require(other.keeper.currentSession))
+                try await client.create(path, data: [1])
+                let requests = Recorder<Request>()
+                // The write arrives just after the `sync` and the read that look for it.
+                interceptor.setRule { request in
+                    guard request.path == path else { return .forward }
+                    requests.append(request)
+                    if requests.all.count == 5 {
+                        forwarder.submit(requests.all[1], deadline: .now + .seconds(600)) { _ in }
+                    }
+                    return requests.all.count == 2 ? .lose : .forward
+                }
+                let error = await #expect(throws: ZooKeeperError.self) {
+                    try await client.update(path) { [($0?.first ?? 0) + 1] }
+                }
+                #expect(error?.outcomeIsUnknown == true)
+                #expect(try await other.get(path).data == [2])
+            }
+        }
+    }
+
     @Test func latePinIsRemoved() async throws {
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { client, interceptor in
@@ -141,7 +166,9 @@ import Testing
     }
 
     /// After a late handshake, the client's server keeps responding to reads, and disconnects only at the next write.
-    @Test func idleSessionKeepsWritingWhileACreateMayArrive() async throws {
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(200))) func idleSessionKeepsWritingWhileACreateMayArrive()
+        async throws
+    {
         let configuration = ZooKeeperClient.Configuration.quiet("memory:2181", sessionTimeout: .seconds(1))
         try await InterceptedEnsemble(tick: 250).with(configuration) { client, interceptor in
             _ = withhold(interceptor, { $0.entryCount > 0 })
