@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test(arguments: [2200, 3400]) func stalledServerIsLeftAfterHalfOfTheAvailableTime(available: Int) {
-        #expect(run(available: available) == Outcome(probes: [available / 4], move: available / 2 + 20))
+        #expect(run(available: available) == Outcome(probes: [available / 4], move: available / 2 + 10))
     }
 
     @Test func promptHeartbeatCausesNoProbe() { #expect(run(responses: [800]) == Outcome()) }
@@ -60,21 +60,32 @@ import Testing
     }
 
     @Test func pauseOfAllServersCausesOneProbeAndNoMoveEvenIfOursResumesLast() {
-        for pause in stride(from: 100, through: 7000, by: 50) {
-            #expect(run(responses: [pause + 800], connectsAt: pause) == Outcome(probes: [850]), "\(pause)")
+        for pause in stride(from: 500, through: 7000, by: 50) {
+            #expect(run(responses: [pause + 400], connectsAt: pause) == Outcome(probes: [850]), "\(pause)")
         }
     }
 
     @Test func probeThatConnectsButDoesNotCommitIsReplacedInTime() {
-        #expect(run { $0 < 1000 ? 60_000 : $0 + 10 } == Outcome(probes: [850, 1700], move: 2570))
+        #expect(run { $0 < 1000 ? 60_000 : $0 + 10 } == Outcome(probes: [850, 1700], move: 2560))
     }
 
-    @Test func slowEnsembleGetsAtMostTwoProbesPerSessionTimeout() {
+    @Test func slowEnsembleSoonGetsOnlyTwoProbesPerSessionTimeout() {
         let responses = Array(stride(from: 1200, through: 24_000, by: 1200))
-        #expect(run(available: 60_000, responses: responses) { $0 + 1200 }.probes.count == 4)
+        #expect(
+            run(available: 60_000, responses: responses) { $0 + 1200 }.probes == [1000, 2200, 8200, 14_200, 20_200])
+    }
+
+    @Test func stallAfterOneSlowResponseIsProbedOnTime() {
+        #expect(
+            run(available: 60_000, responses: [1001, 8000], connectsAt: 1002)
+                == Outcome(probes: [1000, 2001], move: 3011))
+    }
+
+    @Test func slowHandshakeLeavesTimeForAnother() throws {
+        #expect(try #require(run(connectsAt: 850 + 1000).move) + 1000 < 3400)
     }
 
     @Test func failedProbesAreRepeatedAtIntervals() {
-        #expect(run { $0 < 1500 ? nil : $0 + 10 } == Outcome(probes: [850, 1275, 1700], move: 2570))
+        #expect(run { $0 < 1500 ? nil : $0 + 10 } == Outcome(probes: [850, 1275, 1700], move: 2560))
     }
 }

@@ -9,8 +9,8 @@ extension SessionKeeper {
         var probe: Session?
         /// The number of probes that have been closed, which also identifies the current one.
         var probeCount = 0
-        /// The server of the previous probe, if that was closed while the silence continued.
-        var suspect: ServerTarget?
+        /// The server of the previous probe.
+        var lastProbed: ServerTarget?
     }
 
     /// Performs the policy's actions. Call this on the timer thread.
@@ -23,16 +23,18 @@ extension SessionKeeper {
                 ($0.policy.nextAction(at: .now, during: silence), $0.probe, $0.probeCount)
             }
             switch action {
-            case .openProbe(let limit):
-                DetachedThread.start("zk-probe") { [self] in openFailoverProbe(number, limit: limit) }
+            case .openProbe(let limit, let isRetry):
+                let suspect = isRetry ? failover.withLock { $0.lastProbed } : nil
+                DetachedThread.start("zk-probe") { [self] in openFailoverProbe(number, limit: limit, avoiding: suspect)
+                }
             case .commitOnProbe: if let probe { commit(on: probe, number) }
             case .move:
                 guard let target = probe?.transport.network?.connectedTarget else { continue }
                 session?.transport.network?.failOver(to: target)
             case .closeProbe:
-                let suspect = silence == nil ? nil : probe?.transport.network?.connectedTarget
+                let probed = probe?.transport.network?.connectedTarget
                 let closed = failover.withLock { failover in
-                    failover.suspect = suspect
+                    failover.lastProbed = probed
                     failover.probeCount += 1
                     return failover.probe.take()
                 }
@@ -51,9 +53,10 @@ extension SessionKeeper {
         if let previous { TimerThread.shared.cancel(previous) }
     }
 
-    /// The session's own address comes last. It may be a load balancer, or only the one connection may have stalled.
-    private func openFailoverProbe(_ number: Int, limit: Duration) {
-        let (known, suspect) = (currentSession?.transport.network?.targets ?? [], failover.withLock { $0.suspect })
+    /// The probe also tries the session's own address, after the others. It may be a load balancer, or only the one
+    /// connection may have stalled.
+    private func openFailoverProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
+        let known = currentSession?.transport.network?.targets ?? []
         let targets = known.filter { $0 != suspect } + known.filter { $0 == suspect }
         // Behind a load balancer, it can take several attempts to reach another server.
         let limit = targets.count == 1 ? limit / 2 : limit

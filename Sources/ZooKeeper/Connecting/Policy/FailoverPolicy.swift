@@ -4,17 +4,17 @@
 /// Silence alone is no reason to leave, because the whole ensemble or this process may be paused. A temporary session,
 /// the *probe*, must commit twice while the connection stays silent:
 ///
-/// | Share of the available time | Step |
-/// |---|---|
-/// | 1/4 | The probe connects and commits. |
-/// | Another 1/4 | The probe commits again. If all servers had been paused, ours would have responded by now. |
-/// | The rest | The session moves to the probe's server, and renews its lease. |
+/// 1. After 1/4 of the available time, the probe connects and commits.
+/// 2. After half of the time, and at least 1/8 after the first commit, it commits again. If all servers had been paused,
+///    the session's own would have responded by now.
+/// 3. The session moves to the probe's server, and renews its lease.
 ///
 /// The probe's responses arrive on the same event loop as the session's, so a busy client cannot overlook a response.
 struct FailoverPolicy: Sendable {
     enum Action: Hashable, Sendable {
-        /// Open a probe that gives each server this long to respond.
-        case openProbe(limit: Duration)
+        /// Open a probe that gives each server this long to respond. `isRetry` is set if an earlier probe has failed during
+        /// the same silence.
+        case openProbe(limit: Duration, isRetry: Bool)
         case commitOnProbe
         case closeProbe
         /// Move the session to the probe's server.
@@ -26,7 +26,6 @@ struct FailoverPolicy: Sendable {
     private enum Phase: Sendable {
         case idle
         case connecting
-        /// The first commit is due immediately, and the second one step after the first has succeeded.
         case ready(lastCommit: Uptime?)
         case committing(since: Uptime, isSecond: Bool)
         case confirmed
@@ -37,6 +36,8 @@ struct FailoverPolicy: Sendable {
     /// When the latest probe was opened, and for which silence.
     private var probe: (start: Uptime, silence: Session.Silence)?
     private var earliestProbe = Uptime.origin
+    /// When the latest probe was opened that was no faster than the session's own server.
+    private var lastSlowProbe: Uptime?
     private let jitter: Double
 
     /// - Parameter jitter: A random number in `0..<1`, which keeps the clients of one server from probing together.
@@ -48,14 +49,18 @@ struct FailoverPolicy: Sendable {
             guard let silence else { return .wait(until: nil) }
             let due = max(earliestProbe, silence.start + silence.step * (1 - jitter / 5))
             guard now >= due else { return .wait(until: due) }
+            let isRetry = probe?.silence.start == silence.start
             (phase, probe, earliestProbe) = (.connecting, (now, silence), now + silence.step / 2)
-            return .openProbe(limit: silence.step)
+            return .openProbe(limit: silence.step, isRetry: isRetry)
         }
         guard let silence, silence.start == probe?.silence.start else { return closeNeedlessProbe() }
         switch phase {
         case .connecting: return .wait(until: now + silence.step)
         case .ready(let lastCommit):
-            if let lastCommit, now < lastCommit + silence.step { return .wait(until: lastCommit + silence.step) }
+            if let lastCommit, let start = probe?.start {
+                let due = max(start + silence.step, lastCommit + silence.step / 2)
+                guard now >= due else { return .wait(until: due) }
+            }
             phase = .committing(since: now, isSecond: lastCommit != nil)
             return .commitOnProbe
         case .committing(let start, _) where now < start + silence.step: return .wait(until: start + silence.step)
@@ -71,8 +76,11 @@ struct FailoverPolicy: Sendable {
     private mutating func closeNeedlessProbe() -> Action {
         switch phase {
         case .connecting, .ready(lastCommit: nil), .committing(_, isSecond: false):
-            // The probe was no faster, so the whole ensemble is slow. Do not add a probe to each of its heartbeats.
-            if let probe { earliestProbe = probe.start + probe.silence.timeout / 2 }
+            // If this happens repeatedly, the whole ensemble is slow. Do not add a probe to each of its heartbeats.
+            if let (start, silence) = probe, let lastSlowProbe, start - lastSlowProbe < silence.timeout {
+                earliestProbe = start + silence.timeout / 2
+            }
+            lastSlowProbe = probe?.start
         case .idle, .ready, .committing, .confirmed, .finished: break
         }
         phase = .idle

@@ -28,15 +28,17 @@ struct ServerRotation: Sendable {
     /// Returns the next server to try and the earliest time for it, or `nil` if all are being tried already.
     ///
     /// - Parameter pending: The servers whose TCP connections are still opening, with the latest one last. Its address
-    ///   family may be broken, so the other family goes next, as in RFC 8305.
+    ///   family may be broken, so an untried address of the other family goes next, as in RFC 8305.
     func next(at now: Uptime, besides pending: [ServerTarget]) -> (target: ServerTarget, time: Uptime)? {
         let idle = servers.filter { !pending.contains($0.target) }
         let hasAlternative = idle.contains { $0.avoidedUntil <= now }
         let candidates = idle.map {
             (target: $0.target, time: max(now, $0.retryTime, hasAlternative ? $0.avoidedUntil : now))
         }
-        return candidates.first { $0.time == now && $0.target.isIPv6 != pending.last?.isIPv6 }
-            ?? candidates.min { $0.time < $1.time }
+        let untried = idle.first {
+            $0.failureCount == 0 && $0.avoidedUntil <= now && $0.target.isIPv6 != pending.last?.isIPv6
+        }
+        return untried.map { ($0.target, now) } ?? candidates.min { $0.time < $1.time }
     }
 
     func silenceCount(of target: ServerTarget) -> Int { servers.first { $0.target == target }?.silenceCount ?? 0 }
