@@ -89,9 +89,23 @@ package struct CClient: @unchecked Sendable {
             table.deallocate()
             throw .init(reason: "\(name): \(error.reason)")
         }
-        // Keep the C client from seeding the application's `random()` to shuffle its list of servers.
-        if !isShared { table.pointee.zoo_deterministic_conn_order(1) }
+        if !isShared {
+            // Keep the C client from seeding the application's `random()` to shuffle its list of servers.
+            table.pointee.zoo_deterministic_conn_order(1)
+            seedUnlessSeeded()
+        }
         return CClient(table: UnsafePointer(table), library: name, isThreaded: isThreaded, isShared: isShared)
+    }
+
+    /// Seeds `drand48()`, unless the application has already seeded or used it.
+    ///
+    /// The C client no longer seeds it once its order is deterministic. Handles that other code opens later use it to
+    /// decide whether to move to a new server, and would all make the same decision.
+    private static func seedUnlessSeeded() {
+        var seed = (0..<3).map { _ in UInt16.random(in: 0 ... .max) }
+        guard let previous = seed48(&seed) else { return }
+        var previousSeed = Array(UnsafeBufferPointer(start: previous, count: seed.count))
+        if previousSeed != [0, 0, 0] { _ = seed48(&previousSeed) }
     }
 }
 #endif

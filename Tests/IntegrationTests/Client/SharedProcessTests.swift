@@ -69,6 +69,16 @@ import ZooKeeperTestKit
         }
     }
 
+    /// The C client uses `drand48()` to decide whether to move to a new server. Without a seed, the clients in all
+    /// processes would move at the same time.
+    @Test func unseededGeneratorIsSeeded() async {
+        await #expect(processExitsWith: .success) {
+            _ = try CClient.opened()
+            // Without a seed, the first number is almost zero.
+            #expect(drand48() > 1e-9)
+        }
+    }
+
     /// Sets `count` watches on znodes that do not exist.
     private static func watches(of client: ZooKeeperClient, count: Int) async throws -> [Watch] {
         try await withThrowingTaskGroup { group in
