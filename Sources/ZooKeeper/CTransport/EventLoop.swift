@@ -27,7 +27,7 @@ final class EventLoop: Sendable {
     /// after the descriptor was closed and its number reused.
     struct Source {
         var transport: UInt32
-        /// The sequence number of the transport's connection, or 0 for its wakeup descriptor.
+        /// The number of the transport's connection attempt, or 0 for its wakeup descriptor.
         var connection: UInt32
 
         init(transport: UInt32, connection: UInt32) { (self.transport, self.connection) = (transport, connection) }

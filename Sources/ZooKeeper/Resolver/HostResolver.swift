@@ -6,11 +6,11 @@ import Musl
 import Darwin
 #endif
 
-/// Resolves host names to numeric addresses, so that the C client never has to call the system's resolver.
+/// Resolves host names to numeric addresses, so that no transport blocks on the system's resolver.
 enum HostResolver {
     /// The result for one server.
     struct LookupResult: Sendable {
-        /// The numeric addresses in the C client's format, such as `127.0.0.1:2181` or `::1:2181`.
+        /// The numeric addresses with their ports, such as `127.0.0.1:2181` or `::1:2181`.
         var addresses: [String] = []
         /// The resolver's error message if the lookup failed.
         var failure: String?
@@ -49,10 +49,10 @@ enum HostResolver {
         return result
     }
 
-    /// Converts a server as the C client prints it to the form that this type returns, by removing IPv6 brackets.
+    /// Converts a server as messages show it to the form that this type returns, by removing IPv6 brackets.
     static func address(of server: String) -> String { server.filter { !"[]".contains($0) } }
 
-    /// Converts an address that this type returns to the form that the C client prints, with IPv6 brackets.
+    /// Converts an address that this type returns to the form that messages show, with IPv6 brackets.
     static func display(_ address: String) -> String {
         let (host, port) = split(Self.address(of: address))
         return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"

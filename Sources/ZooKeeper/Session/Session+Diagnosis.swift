@@ -6,7 +6,7 @@ extension Session {
     @inline(never) func completeFailedRequest(
         _ error: TransportError, _ details: RequestTable.Details, _ completion: RequestTable.Completion?
     ) {
-        // The server closes the connection next. The C client would reconnect and be rejected indefinitely.
+        // The server closes the connection next. The transport would reconnect and be rejected indefinitely.
         if error.code.requiresAuthentication, connectionStatus == .connected { end(error.code) }
         // A late handshake has taken the session to another server. Only a new handshake takes it back.
         if error.code == .sessionMoved { transport.network?.leaveServer(because: .sessionMoved) }

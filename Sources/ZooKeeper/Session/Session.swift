@@ -33,8 +33,7 @@ package final class Session: Sendable {
 
     struct Core {
         var requests = RequestTable()
-        /// The requests that are waiting for a connection, in submission order. The C client would accept them while
-        /// disconnected, but would fail them as soon as a connection attempt failed.
+        /// The requests that are waiting for a connection, in submission order. A transport rejects them until then.
         var parked: [(id: RequestID, request: Request)] = []
         var watches: WatchTable
         var connectionStatus = ConnectionStatus.connecting

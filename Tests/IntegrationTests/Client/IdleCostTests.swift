@@ -9,7 +9,6 @@ import ZooKeeperTestKit
 struct IdleCostTests {
     @Test func clientIdlesWithoutServer() async {
         await #expect(processExitsWith: .success) {
-            // With an even number of servers, the C client tries only half of them and never pauses (ZOOKEEPER-2466).
             try await IdleCost.measure(["127.0.0.1:1", "127.0.0.1:1,127.0.0.2:1", "nosuch.invalid:2181"], [])
         }
     }

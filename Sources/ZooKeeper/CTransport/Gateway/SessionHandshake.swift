@@ -33,7 +33,7 @@ struct SessionHandshake {
 
         var client = BlockingChannel(channel: ServerChannel(inner, tls: nil), deadline: deadline)
         let request = try? client.receivePacket(minimumLength: 0)
-        // If the C client has moved on to another server, this request would take the session away from it.
+        // If the transport has moved on to another server, this request would take the session away from it.
         guard let request, !inner.isClosedByPeer else { throw .timedOut }
         try server.send(request.framed)
         let response = try server.receivePacket(minimumLength: 36)
