@@ -9,7 +9,7 @@ import sys
 import tempfile
 import time
 
-from . import contenders, cost, measure, plots, report, servers, targets, warmup, workloads
+from . import contenders, cost, measure, overload, overload_report, plots, report, servers, targets, warmup, workloads
 from .measure import say
 
 
@@ -27,11 +27,22 @@ def arguments():
         help="only what is counted and not timed, beside the C floor; fails when a limit is passed",
     )
     parser.add_argument("--cost", action="store_true", help="only what sessions, locks, waiters and grants cost a server, beside a model; takes eleven minutes")
+    parser.add_argument(
+        "--overload", metavar="STEPS", nargs="?", type=overload.parse_steps, const=overload.DEFAULT_STEPS,
+        help="only calls that arrive at a fixed rate; each step is a multiple of the library's capacity and a number of seconds; "
+        f"default: {overload.DEFAULT_STEPS}",
+    )
     parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
     parser.add_argument("--output", metavar="DIR", default=os.path.join(contenders.HERE, "results"), help="where results go")
     options = parser.parse_args()
+    if options.overload:
+        if options.cost or options.counters or options.workloads:
+            parser.error("--overload cannot be combined with --cost, --counters or --workloads")
+        options.peers = options.peers or ",".join(overload.PEERS)
+        if not set(options.peers.split(",")) <= set(overload.PEERS):
+            parser.error(f"--overload supports only these peers: {', '.join(overload.PEERS)}")
     if options.cost:
         options.peers = "floor-fast"
     if options.counters:
@@ -76,6 +87,27 @@ def chosen(parser, text, known, what):
     return list(seen.values())
 
 
+def setup(environment: dict, warm_up: dict | None, seconds: float) -> dict:
+    """Returns the description of the run that every report contains."""
+    return {
+        "when": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+        "command": " ".join(["Tests/Benchmarks/run", *sys.argv[1:]]),
+        "seconds": round(seconds),
+        "warm_up": warm_up,
+        "machine": report.machine(),
+        "versions": {name: server.version for name, server in environment.items() if hasattr(server, "version")},
+    }
+
+
+def output_stem(options: argparse.Namespace, suffix: str) -> str:
+    """Creates the output directory, and returns the path of the result files without an extension."""
+    os.makedirs(options.output, exist_ok=True)
+    stem = ("ensemble" if options.ensemble else "one-server") + suffix
+    if options.round_trip:
+        stem += f"-round-trip-{options.round_trip * 1e3:g}ms"
+    return os.path.join(options.output, stem)
+
+
 def main():
     options = arguments()
     # Whatever ends this program, what it started is ended on the way out.
@@ -106,6 +138,11 @@ def main():
         if not options.counters:
             warm_up = bench.warm_up()
             began = time.monotonic()
+        if options.overload:
+            libraries = {entry.name: overload.measure(bench, entry, options.overload) for entry in options.peers}
+            took = time.monotonic() - began
+            files = overload_report.write(output_stem(options, "-overload"), setup(environment, warm_up, took), libraries)
+            return say(f"measured in {took:.0f} s; written: {' '.join(files)}")
         wanted = [workload for workload in options.workloads if workload.rounds[options.quick]]
         if options.ensemble:
             # What does not depend on the servers is left to a run with one.
@@ -116,21 +153,8 @@ def main():
         summary = report.summarise(bench, wanted)
         checks = targets.across(summary)
         took = time.monotonic() - began
-        document = {
-            "when": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-            "command": " ".join(["Tests/Benchmarks/run", *sys.argv[1:]]),
-            "seconds": round(took),
-            "warm_up": warm_up,
-            "machine": report.machine(),
-            "versions": {name: server.version for name, server in environment.items() if hasattr(server, "version")},
-            "workloads": summary,
-            "across": checks,
-        }
-        os.makedirs(options.output, exist_ok=True)
-        stem = ("ensemble" if options.ensemble else "one-server") + ("-counters" if options.counters else "-quick" if options.quick else "")
-        if options.round_trip:
-            stem += f"-round-trip-{options.round_trip * 1e3:g}ms"
-        stem = os.path.join(options.output, stem)
+        document = {**setup(environment, warm_up, took), "workloads": summary, "across": checks}
+        stem = output_stem(options, "-counters" if options.counters else "-quick" if options.quick else "")
         files = report.write(stem, document) + plots.draw(summary, stem)
     print(report.table(summary, checks))
     if warm_up:

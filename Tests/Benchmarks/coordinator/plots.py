@@ -61,6 +61,26 @@ def draw(summary, stem):
         files.append(_save(figure, f"{stem}-throughput-by-clients.png"))
     return files
 
+def draw_overload(curves: dict[str, list[tuple[float, float, float]]], timeout_seconds: float, path: str) -> str:
+    """Plots each library's points, which consist of a load factor, grants per second and a wait in milliseconds."""
+    figure, (rate_axes, wait_axes) = pyplot.subplots(1, 2, figsize=(12, 4.5))
+    for name, points in curves.items():
+        factors, rates, waits = zip(*points, strict=True)
+        emphasis = {"linewidth": 2.5, "color": "black"} if name == "ours" else {"linewidth": 1.3}
+        for axes, values in ((rate_axes, rates), (wait_axes, waits)):
+            axes.plot(factors, values, marker="o", markersize=4, clip_on=False, label=_LEGEND.get(name, name), **emphasis)
+    wait_axes.axhline(timeout_seconds * 1e3, color="grey", linestyle=":", label="timeout")
+    rate_axes.set(title="Locks granted within the timeout", ylabel="grants per second", ylim=(0, None))
+    wait_axes.set(title="p99 wait of the granted calls", ylabel="milliseconds", ylim=(0, timeout_seconds * 1.1e3))
+    for axes in (rate_axes, wait_axes):
+        axes.set_xticks(sorted({point[0] for points in curves.values() for point in points}))
+        axes.set(xlabel="arrival rate, as a multiple of each library's own capacity", xlim=rate_axes.get_xlim())
+        axes.xaxis.set_major_formatter("{x:g}×")
+        axes.yaxis.set_major_formatter("{x:,.0f}")
+        axes.grid(True, alpha=0.25)
+        axes.legend(fontsize=8)
+    return _save(figure, path)
+
 def _save(figure, path):
     figure.tight_layout()
     figure.savefig(path, dpi=120)

@@ -107,12 +107,19 @@ def table(summary, checks):
     return "\n".join(lines)
 
 
+def heading(document: dict) -> str:
+    """Returns the command, the machine and the versions of a run."""
+    machine = document["machine"]
+    return (
+        f"`{document['command']}`, {document['when'][:10]}, {machine['cores']} cores ({machine['processor']}), load average "
+        f"{machine['load_average'][0]:.0f}; {', '.join(f'{name} {text}' for name, text in document['versions'].items())}."
+    )
+
+
 def markdown(document):
     """The targets beside what was measured, for the README."""
-    machine = document["machine"]
     lines = [
-        f"`{document['command']}`, {document['when'][:10]}, {machine['cores']} cores ({machine['processor']}), load average "
-        f"{machine['load_average'][0]:.0f}; {', '.join(f'{name} {text}' for name, text in document['versions'].items())}.",
+        heading(document),
         "",
         "| workload | ours | against | theirs | target | ratio [quartiles] | |",
         "|---|---|---|---|---|---|---|",

@@ -49,6 +49,8 @@ public final class CuratorContender {
                 return RevisitWorkload.perform(this, request);
             case "keys":
                 return new KeysWorkload(this).perform(request);
+            case "arrivals":
+                return new ArrivalsWorkload(session(0), request).perform();
             case "contend":
                 return contend(request);
             case "chain":

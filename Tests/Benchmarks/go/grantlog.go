@@ -18,6 +18,7 @@ type answer struct {
 	RSS         int64   `json:"rss_bytes"`
 	IdleCPU     int64   `json:"idle_cpu_ns"`
 	IdleElapsed int64   `json:"idle_elapsed_ns"`
+	Tally       *tally  `json:"tally,omitempty"`
 }
 
 // Who was granted the lock, in what order, and how long after the release before.

@@ -25,6 +25,7 @@ type request struct {
 	Seconds    float64 `json:"seconds"`
 
 	keysRequest
+	Schedule schedule `json:"schedule"`
 }
 
 func must(err error) {

@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, revisit, keys, contend, chain, idle, hold, wait
+        case cycle, revisit, keys, arrivals, contend, chain, idle, hold, wait
     }
 
     var workload: Workload
@@ -31,6 +31,7 @@ struct Request: Codable, Sendable {
     var hotInterval: Int?
     /// If `true`, each key is locked with a plain lock at `path/key` instead of a keyed lock.
     var unkeyed: Bool?
+    var schedule: Arrivals.Schedule?
     /// If `true`, the response has no times, whose encoding would otherwise count as part of the work.
     var omitsTimes: Bool?
 
@@ -66,6 +67,7 @@ struct Response: Codable, Sendable {
     var rssBytes: Int?
     var idleCpuNs: Int64?
     var idleElapsedNs: Int64?
+    var tally: Arrivals.Tally?
 }
 
 extension Duration {

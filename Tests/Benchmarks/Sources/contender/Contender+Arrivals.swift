@@ -1,0 +1,88 @@
+import Synchronization
+import ZooKeeper
+import ZooKeeperLocks
+
+extension Contender {
+    /// Locks a new key for each arrival of a fixed schedule, whether or not the earlier calls have finished.
+    static func arrivals(_ request: Request, _ sessions: Sessions) async throws -> Response {
+        guard let schedule = request.schedule else { return Response(error: "the request has no schedule") }
+        let lock = try await sessions.first(1)[0].keyedLock(request.path)
+        return Response(tally: try await Arrivals(schedule, lock).run())
+    }
+}
+
+/// One run of a schedule; see PROTOCOL.md. Times are in seconds since its start.
+final class Arrivals: Sendable {
+    struct Schedule: Codable {
+        var rate: Double
+        var seconds: Double
+        var rampSeconds: Double
+        var timeoutSeconds: Double
+        var bucketUs: Double
+
+        func bucket(of wait: Double) -> Int { Int(wait * 1e6 / bucketUs) }
+    }
+
+    /// The events between the end of the ramp and the end of the schedule.
+    struct Tally: Codable {
+        var arrivals = 0
+        var failures = 0
+        var longestLagNs = 0
+        var waitCounts: [Int]
+    }
+
+    private let schedule: Schedule
+    private let lock: KeyedLock
+    private let start = ContinuousClock.now
+    private let finished = Atomic(0)
+    private let tally: Mutex<Tally>
+
+    init(_ schedule: Schedule, _ lock: KeyedLock) {
+        (self.schedule, self.lock) = (schedule, lock)
+        tally = Mutex(Tally(waitCounts: Array(repeating: 0, count: schedule.bucket(of: schedule.timeoutSeconds) + 1)))
+    }
+
+    private var elapsed: Double { Double((.now - start).nanoseconds) / 1e9 }
+
+    /// Starts an independent task for each arrival, as a server does, and returns when all have finished.
+    func run() async throws -> Tally {
+        var started = 0
+        repeat {
+            let dueCount = Int(min(elapsed, schedule.seconds) * schedule.rate) + 1
+            for number in started..<dueCount { Task.detached { await self.call(number) } }
+            started = dueCount
+            try await Task.sleep(for: .milliseconds(1))
+        } while elapsed < schedule.seconds || finished.load(ordering: .acquiring) < started
+        return tally.withLock { $0 }
+    }
+
+    private func call(_ number: Int) async {
+        defer { finished.add(1, ordering: .releasing) }
+        let due = Double(number) / schedule.rate
+        let lag = record(due) { tally, lag in
+            tally.arrivals += 1
+            tally.longestLagNs = max(tally.longestLagNs, Int(lag * 1e9))
+        }
+        let remaining = Int((schedule.timeoutSeconds - lag) * 1e9)
+        guard remaining > 0 else { return }
+        do {
+            try await lock.withLock("key-\(number)", timeout: .nanoseconds(remaining)) { _ in
+                _ = record(due) { tally, wait in tally.waitCounts[schedule.bucket(of: wait)] += 1 }
+            }
+        } catch {
+            _ = record(due) { tally, _ in
+                if case LockError.timedOut = error { return }
+                tally.failures += 1
+            }
+        }
+    }
+
+    /// Returns the time since a call was due, and passes it to `update` if an event at this time counts.
+    private func record(_ due: Double, _ update: (inout Tally, Double) -> Void) -> Double {
+        let now = elapsed
+        if now >= schedule.rampSeconds, now < schedule.seconds, now - due < schedule.timeoutSeconds {
+            tally.withLock { update(&$0, now - due) }
+        }
+        return now - due
+    }
+}
