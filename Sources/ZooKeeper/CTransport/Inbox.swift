@@ -66,12 +66,12 @@ final class Inbox: @unchecked Sendable {
     }
 
     /// Buffers an event until the event loop delivers it.
-    func receive(_ event: Event) {
+    func receive(_ event: consuming Event) {
         guard client.isThreaded else {
             updateState(event)
             return content.pointee.events.append(event)
         }
-        let isFirst = mailbox.withLock { mailbox in
+        let isFirst = mailbox.withLock { [event = consume event] mailbox in
             mailbox.append(event)
             return mailbox.count == 1
         }

@@ -26,13 +26,10 @@ final class TransactionBuffer: @unchecked Sendable {
         results = .allocate(capacity: kinds.count)
         operations.initialize(repeating: zoo_op_t(), count: kinds.count)
         results.initialize(repeating: zoo_op_result_t(), count: kinds.count)
-        let size = kinds.reduce(0) { $0 + Self.size(of: $1, prefixLength: chroot.length) }
+        let size = kinds.indices.reduce(0) { $0 + Self.size(of: kinds[$1], prefixLength: chroot.length) }
         bytes = .allocate(byteCount: size, alignment: MemoryLayout<CZooKeeper.Stat>.alignment)
         var writer = Writer(next: bytes, chroot: chroot)
-        // Iterating over the array would copy each operation.
-        kinds.withUnsafeBufferPointer { [operations] kinds in
-            for index in kinds.indices { writer.fill(operations + index, with: kinds[index], c) }
-        }
+        for index in kinds.indices { writer.fill(operations + index, from: kinds, at: index, c) }
         vectors = writer.vectors
     }
 
@@ -53,11 +50,12 @@ final class TransactionBuffer: @unchecked Sendable {
         let chroot: Chroot
         var vectors: [ACLVector] = []
 
+        /// Takes an index, because passing the element would copy it.
         mutating func fill(
-            _ operation: UnsafeMutablePointer<zoo_op_t>, with kind: borrowing Transaction.Operation,
+            _ operation: UnsafeMutablePointer<zoo_op_t>, from kinds: [Transaction.Operation], at index: Int,
             _ c: borrowing czk_client
         ) {
-            switch kind {
+            switch kinds[index] {
             case .create(let path, let data, let mode, let acl):
                 let capacity = chroot.length + path.string.utf8.count + 1 + sequenceSuffixCapacity
                 c.zoo_create_op_init(
@@ -73,7 +71,7 @@ final class TransactionBuffer: @unchecked Sendable {
         }
 
         private mutating func add(_ path: NodePath) -> UnsafeMutablePointer<CChar> {
-            let start = chroot.full(path).withBytes { add($0) }
+            let start = chroot.length == 0 ? path.string.withBytes { add($0) } : chroot.full(path).withBytes { add($0) }
             _ = addZeros(1)
             return start
         }

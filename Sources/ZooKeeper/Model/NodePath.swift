@@ -1,3 +1,11 @@
+#if canImport(Glibc)
+import Glibc
+#elseif canImport(Musl)
+import Musl
+#else
+import Darwin
+#endif
+
 /// The absolute path of a znode, such as `/jobs/nightly`. Paths are validated when they are created.
 ///
 /// Like the server, this type compares paths byte by byte, so two Unicode normalizations of the same name refer to
@@ -31,14 +39,22 @@ public struct NodePath: Hashable, Sendable {
 
     /// The last component of the path; empty for the root.
     public var name: Substring {
-        string[string.utf8.index(after: lastSlash)...]
+        string[string.utf8.index(string.startIndex, offsetBy: string.withBytes(Self.nameOffset))...]
+    }
+
+    /// The same as `String(name)`, without the cost of the substring.
+    package var nameString: String {
+        string.withBytes { String(decoding: UnsafeBufferPointer(rebasing: $0[Self.nameOffset($0)...]), as: UTF8.self) }
     }
 
     /// The path without its last component, or `nil` for the root.
     public var parent: NodePath? {
         guard string.utf8.count > 1 else { return nil }
-        let slash = lastSlash
-        return slash == string.startIndex ? .root : NodePath(unchecked: String(string[..<slash]))
+        return string.withBytes { bytes in
+            // Only the root keeps its slash.
+            let parent = UnsafeBufferPointer(rebasing: bytes[..<max(1, Self.nameOffset(bytes) - 1)])
+            return NodePath(unchecked: String(decoding: parent, as: UTF8.self))
+        }
     }
 
     /// Returns the path of the child called `name`.
@@ -60,10 +76,15 @@ public struct NodePath: Hashable, Sendable {
         NodePath(unchecked: String(joining: string, string.utf8.count > 1 ? "/" : "", name))
     }
 
-    private var lastSlash: String.Index {
-        // Searches the contiguous bytes, since `utf8.lastIndex(of:)` would step through the string index by index.
-        let offset = string.withBytes { $0.lastIndex(of: UInt8(ascii: "/")) } ?? 0
-        return string.utf8.index(string.startIndex, offsetBy: offset)
+    /// Returns the offset that follows the last slash.
+    private static func nameOffset(_ bytes: UnsafeBufferPointer<UInt8>) -> Int {
+        guard let start = UnsafeRawPointer(bytes.baseAddress) else { return 0 }
+        var offset = 0
+        // This is faster than a loop from the end, because a contender's name is long. `memrchr` is not portable.
+        while let slash = memchr(start + offset, Int32(UInt8(ascii: "/")), bytes.count - offset) {
+            offset = UnsafeRawPointer(slash) - start + 1
+        }
+        return offset
     }
 
     public static func == (lhs: NodePath, rhs: NodePath) -> Bool { lhs.string.hasSameBytes(as: rhs.string) }

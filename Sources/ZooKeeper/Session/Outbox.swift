@@ -6,7 +6,9 @@
 /// to the next waiter sat unread on another socket. The loop therefore delivers everything that it has received before
 /// it flushes.
 struct Outbox {
-    private var sockets: [Int32] = []
+    /// Most outboxes have only one socket, which needs no allocation.
+    private var first: Int32?
+    private var others: [Int32] = []
 
     private static let slot = ThreadSlot()
 
@@ -38,14 +40,20 @@ struct Outbox {
     /// socket early.
     static func send(_ socket: Int32) {
         guard let current else { return flush(socket) }
-        if !current.pointee.sockets.contains(socket) { current.pointee.sockets.append(socket) }
+        guard let first = current.pointee.first else {
+            current.pointee.first = socket
+            return
+        }
+        if socket != first, !current.pointee.others.contains(socket) { current.pointee.others.append(socket) }
     }
 
     /// Flushes every socket in this thread's outbox.
     static func sendAll() {
-        guard let current else { return }
-        for socket in current.pointee.sockets { flush(socket) }
-        current.pointee.sockets.removeAll(keepingCapacity: true)
+        guard let current, let first = current.pointee.first.take() else { return }
+        flush(first)
+        guard !current.pointee.others.isEmpty else { return }
+        for socket in current.pointee.others { flush(socket) }
+        current.pointee.others.removeAll(keepingCapacity: true)
     }
 
     /// Makes the kernel send the data that it is holding back. Sockets are corked because the C client writes a

@@ -45,6 +45,9 @@ import ZooKeeperTestKit
         #expect(path.parent?.parent == .root)
         #expect(NodePath.root.parent == nil)
         #expect(NodePath.root.name == "")
+        #expect(NodePath.root.nameString == "")
+        #expect(try NodePath("/é/\u{301}b").nameString == "\u{301}b")
+        #expect(try NodePath("/é/\u{301}b").parent?.string == "/é")
         #expect(try NodePath.root.appending("x").string == "/x")
         #expect(try path.appending("c").string == "/a/b/c")
         #expect(throws: ZooKeeperError.self) { try path.appending("") }

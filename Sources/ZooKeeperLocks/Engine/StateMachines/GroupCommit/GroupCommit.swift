@@ -140,7 +140,11 @@ struct GroupCommit<Context: Sendable>: Sendable {
 extension NodePath {
     /// A value that is equal for equal paths, and rarely for others: their length and their last eight bytes.
     fileprivate var fingerprint: UInt64 {
-        string.withBytes { $0.suffix(8).reduce(0) { $0 &<< 8 | UInt64($1) } &+ UInt64($0.count) }
+        string.withBytes { bytes in
+            guard bytes.count >= 8 else { return bytes.reduce(0) { $0 &<< 8 | UInt64($1) } }
+            let suffix = UnsafeRawBufferPointer(bytes).loadUnaligned(fromByteOffset: bytes.count - 8, as: UInt64.self)
+            return suffix &+ UInt64(bytes.count)
+        }
     }
 }
 

@@ -67,7 +67,7 @@ final class QueueWrite: Sendable {
     /// other client ever sees.
     static func transaction(_ writes: [QueueWrite]) -> Request {
         var operations: [Transaction.Operation] = []
-        operations.reserveCapacity(2 * writes.count + 3)
+        operations.reserveCapacity(writes.reduce(3) { $0 + $1.operationCount })
         for write in writes {
             switch write.kind {
             case .enter(let prefix, let record, let acl, let createsPath):
@@ -96,7 +96,7 @@ final class QueueWrite: Sendable {
     func outcome(of result: RequestResult) -> Result<Outcome, RequestFailure> {
         switch (result, kind) {
         case (.success(.created(let node, let stat)), .enter):
-            .success(Outcome(response: .created(.init(name: String(node.name), czxid: stat.czxid)), node: node))
+            .success(Outcome(response: .created(.init(name: node.nameString, czxid: stat.czxid)), node: node))
         case (.success(let reply), .enter):
             Self.outcomes(of: [self], reply)?.first.map { .success($0) } ?? .failure(.unexpectedReply)
         case (.success, _): .success(Outcome())
@@ -125,7 +125,7 @@ final class QueueWrite: Sendable {
                 continue
             }
             guard case .created(let node) = results[end - 1], let zxid else { return nil }
-            let own = QueueMachine.OwnNode(name: String(node.name), czxid: zxid)
+            let own = QueueMachine.OwnNode(name: node.nameString, czxid: zxid)
             outcomes.append(Outcome(response: .created(own), node: node, skipsSequenceNumber: isFirstEntry))
             isFirstEntry = false
         }

@@ -40,6 +40,7 @@ struct KeyTable: Sendable {
 
     private struct Key: Sendable {
         var path: NodePath
+        var hash: Int
         var contenders = 0
         var cleanupsInFlight = 0
         var isListedAsUnused = false
@@ -51,7 +52,9 @@ struct KeyTable: Sendable {
     static let maximumContendedKeys = 1024
 
     private var keys: [Key] = []
-    private var ids: [NodePath: KeyID] = [:]
+    /// The keys by the hash values of their paths, which are much cheaper to look up and remove than the paths. If two
+    /// of these randomly seeded values ever collide, the result is a wrong prediction and a path for the next sweep.
+    private var ids: [Int: KeyID] = [:]
     /// The elements of `keys` that can be reused.
     private var free: [KeyID] = []
     /// The keys whose last contender has left since the previous cleanup. Some may be in use again.
@@ -64,25 +67,25 @@ struct KeyTable: Sendable {
 
     var hasUnusedPaths: Bool { !unused.isEmpty }
 
-    func isInUse(_ path: NodePath) -> Bool { ids[path] != nil }
+    func isInUse(_ path: NodePath) -> Bool { ids[path.hashValue] != nil }
 
     /// Returns whether a new contender should create the path in the transaction that creates its znode.
     func expectsMissingPath(_ path: NodePath) -> Bool {
-        ids[path] == nil && (contended.isEmpty || !contended.contains(path))
+        !isInUse(path) && (contended.isEmpty || !contended.contains(path))
     }
 
     /// Records a new contender.
     ///
     /// - Returns: The key, and whether its path is expected to exist when the contender's entry reaches the server.
     mutating func join(_ path: NodePath) -> (id: KeyID, expectsPath: Bool) {
-        // Most keys are new, so assume that and hash the path only once.
-        let spare = free.last ?? KeyID(index: keys.count)
-        guard let id = ids.updateValue(spare, forKey: path) else {
-            let key = Key(path: path, contenders: 1)
+        // Most keys are new, so assume that and search the dictionary only once.
+        let (hash, spare) = (path.hashValue, free.last ?? KeyID(index: keys.count))
+        guard let id = ids.updateValue(spare, forKey: hash) else {
+            let key = Key(path: path, hash: hash, contenders: 1)
             if free.popLast() == nil { keys.append(key) } else { keys[spare.index] = key }
             return (spare, false)
         }
-        ids[path] = id
+        ids[hash] = id
         let key = keys[id.index]
         keys[id.index].contenders += 1
         return (id, key.contenders > 0 || key.cleanupsInFlight == 0 && !contended.contains(path))
@@ -139,7 +142,7 @@ struct KeyTable: Sendable {
         guard keys[index].contenders == 0, keys[index].cleanupsInFlight == 0, !keys[index].isListedAsUnused else {
             return
         }
-        _ = ids.removeValue(forKey: unused.path)
+        _ = ids.removeValue(forKey: keys[index].hash)
         keys[index].path = .root
         free.append(unused.id)
     }
