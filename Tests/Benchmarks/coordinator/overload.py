@@ -118,6 +118,15 @@ class Load:
             cycles = math.ceil(rates[-1] / tasks)
         return figures.median(rates)
 
+    def capacity(self) -> tuple[float, int]:
+        """Returns the best closed-loop rate, and the number of tasks that reached it."""
+        few, many = TASK_COUNTS
+        rate = self.closed_loop_rate(few)
+        # With a slow library, that many tasks would by themselves delay the calls until they time out.
+        if many / rate > TIMEOUT_SECONDS / 2:
+            return rate, few
+        return max((rate, few), (self.closed_loop_rate(many), many))
+
     def cpu_seconds(self) -> tuple[float, float]:
         """Returns the CPU time of the client, and that of its servers."""
         servers = self.bench.environment[self.entry.server].processes
@@ -174,7 +183,7 @@ def measure(bench: Bench, entry: contenders.Entry, steps: list[Step]) -> Series:
         return series
     try:
         load = Load(bench, entry)
-        series.capacity, series.tasks = max((load.closed_loop_rate(tasks), tasks) for tasks in TASK_COUNTS)
+        series.capacity, series.tasks = load.capacity()
         for step in steps:
             load.run(step, series)
         series.final_capacity = load.closed_loop_rate(series.tasks)
