@@ -49,7 +49,7 @@ extension ZooKeeperError.Code {
 
     static let permissionRemedy = "change the ACL, or configure a credential that has the permission"
 
-    static let ephemeralRemedy =
+    package static let ephemeralRemedy =
         "request fewer locks or ephemeral znodes at a time, use shorter paths, or spread them over more clients"
 
     static let sessionTimeoutRemedy =

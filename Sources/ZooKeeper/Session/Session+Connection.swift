@@ -45,11 +45,12 @@ extension Session {
                 core.server = nil
                 core.lease.clock.disconnected()
                 core.watches.connectionChanged()
-                for watch in core.fastPaths.disconnected() { core.watches.unsubscribe(watch) }
                 scheduleRenewal(&core)
                 return true
             }
-            if wasConnected { notify(.suspended) }
+            guard wasConnected else { return }
+            delegate?.sessionDidDisconnect(self)
+            notify(.suspended)
         case .expired: end(.sessionExpired)
         case .authenticationFailed: end(.authenticationFailed)
         case .readOnly: end(.notZooKeeper)

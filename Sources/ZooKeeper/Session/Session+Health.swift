@@ -25,8 +25,8 @@ extension Session {
             return SessionHealth(
                 lease: .init(remaining: remaining ?? core.timeout, timeout: core.timeout),
                 watchUsage: Double(core.watches.bytesInUse) / Double(WatchTable.byteBudget),
-                ephemeralUsage: Double(core.ephemeralBytes) / Double(max(1, core.admission.limit)),
-                queuedCalls: core.admission.queuedCount)
+                ephemeralUsage: Double(core.ephemeralBytes) / Double(max(1, ephemeralLimit)),
+                queuedCalls: core.delegate?.queuedCallCount ?? 0)
         }
     }
 }

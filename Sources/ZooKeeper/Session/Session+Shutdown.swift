@@ -28,8 +28,8 @@ extension Session {
     ///
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or
     ///   when the session has held no grants for one second. In the last case, the only remaining work is to delete
-    ///   znodes, which requires a connection that may not exist. The shutdown also waits for a cleanup registered with
-    ///   ``beginCleanup()``, for as long as writes keep succeeding.
+    ///   znodes, which requires a connection that may not exist. The shutdown also waits for the delegate's cleanups,
+    ///   for as long as writes keep succeeding.
     func beginShutdown(_ stage: ShutdownStage) -> Promise<Void> {
         let (finished, isNewStage, isNewWait) = core.withLock { core in
             if let shutdown = core.shutdown, shutdown.stage >= stage { return (shutdown.finished, false, false) }
@@ -46,32 +46,12 @@ extension Session {
             return finished
         }
         if isNewStage {
-            // Notify the latest call first, so that the departure of an earlier one does not admit it.
-            for waiter in core.withLock({ $0.admission.waiters }).reversed() {
-                waiter.admissionChanged(.shuttingDown(stage), in: self)
-            }
+            delegate?.session(self, willShutDown: stage)
             notify(.shuttingDown(stage))
         }
         guard isNewWait else { return finished }
         if core.withLock({ $0.shutdownDelayCount == 0 }) { finished.resolve(()) } else { checkForHolders() }
         return finished
-    }
-
-    /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
-    package func beginCleanup() { core.withLock { $0.pendingCleanups += 1 } }
-    package func endCleanup() { core.withLock { $0.pendingCleanups -= 1 } }
-
-    /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
-    /// other clients for as long as the session is alive.
-    ///
-    /// - Returns: A function to call exactly once, when the holder has stopped.
-    package func delayShutdownForStoppingHolder() -> @Sendable () -> Void {
-        core.withLock { $0.stoppingHolders += 1 }
-        let (observer, _) = observe(delaysShutdown: true) { _ in }
-        return { [self] in
-            core.withLock { $0.stoppingHolders -= 1 }
-            removeObserver(observer)
-        }
     }
 
     private func checkForHolders() {
@@ -80,11 +60,11 @@ extension Session {
             let finished = core.withLock { core -> Promise<Void>? in
                 if core.shutdown?.finished.current != nil { return core.shutdown?.finished }
                 let heldNothing = core.shutdown?.heldNothing ?? true
-                let holdsNothing = core.lease.grantCount == 0 && core.stoppingHolders == 0
+                let (stoppingHolders, cleanups) = core.delegate?.unfinishedWork ?? (0, 0)
+                let holdsNothing = core.lease.grantCount == 0 && stoppingHolders == 0
                 core.shutdown?.heldNothing = holdsNothing
                 let lastWrite = core.lease.clock.quorumWrites.last?.end
-                let isCleaningUp =
-                    core.pendingCleanups > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
+                let isCleaningUp = cleanups > 0 && lastWrite.map { $0 + Self.cleanupTimeout > .now } ?? false
                 return heldNothing && holdsNothing && !isCleaningUp ? core.shutdown?.finished : nil
             }
             if let finished { finished.resolve(()) } else { checkForHolders() }

@@ -11,6 +11,11 @@ extension Session {
 
     package typealias WatchHandler = @Sendable (Result<WatchNotification, RequestFailure>) -> Void
 
+    /// The limit on ``watchBytes``.
+    package static var watchBudget: Int { WatchTable.byteBudget }
+    /// The total size of the watched paths, including those that no longer have a subscriber.
+    package var watchBytes: Int { core.withLock { $0.watches.bytes } }
+
     /// Reserves an entry for a watch that the caller's next request will set. `handler` runs at most once.
     ///
     /// - Parameters:

@@ -1,5 +1,5 @@
 import Locking
-import Logging
+package import Logging
 
 /// One ZooKeeper session, with its pending requests, its watches and its connection state.
 ///
@@ -49,23 +49,10 @@ package final class Session: Sendable {
         var shutdownDelayCount = 0
         var sweep: (id: TimerThread.ID, due: Uptime)?
         var lease: LeaseRenewal
-        /// The listings in flight, keyed by the path of the parent znode.
-        var listings: [NodePath: Listing] = [:]
-        /// How many of those listings have not been submitted yet.
-        var unsubmittedListingCount = 0
-        var fastPaths = FastPaths()
         var shutdown: Shutdown?
-        /// The number of cleanups that a shutdown must wait for.
-        var pendingCleanups = 0
-        /// The number of holders that have lost their lease but have not stopped yet.
-        var stoppingHolders = 0
-        /// See ``Session/orphanedNodes``.
-        var orphanedNodes: [NodePath: Set<String>] = [:]
         var ephemerals: EphemeralLedger
         var audit = AuditState()
-        var admission: AdmissionQueue<any AdmissionWaiter>
-        var admissionDriver = AdmissionDriverState()
-        var verifications = Verifications()
+        var delegate: (any SessionDelegate)?
         /// The time from the submission of the most recently completed write until its response.
         var writeLatency: Duration?
         /// The most recent temporary rejection by a server.
@@ -74,7 +61,7 @@ package final class Session: Sendable {
 
     let core: Locked<Core>
     let transport: any Transport
-    let logger: Logger
+    package let logger: Logger
     let metrics: ClientMetrics?
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
     /// `nil` if the session's owner does not create them.
@@ -83,10 +70,8 @@ package final class Session: Sendable {
     let onRenewal: (@Sendable () -> Void)?
     /// The number of bytes that the chroot adds to each path.
     let prefixLength: Int
-    package let localHandoff = LocalHandoff()
-    package let deferredWork = DeferredWork()
-    /// State that the recipes keep for this session. It must not retain the session.
-    package let attachments = Attachments()
+    /// The limit on the total size of the session's ephemeral paths.
+    let ephemeralLimit: Int
     /// Opens when, after the session has ended, the transport reports that a connection was established or rejected.
     let lateConnectionEvent = Latch()
     let reference = SessionReference()
@@ -115,12 +100,12 @@ package final class Session: Sendable {
         self.metrics = metrics
         self.createChrootParents = createChrootParents
         self.onRenewal = onRenewal
+        self.ephemeralLimit = ephemeralLimit
         prefixLength = chroot == .root ? 0 : chroot.string.utf8.count
         core = Locked(
             Core(
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
-                lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength),
-                admission: AdmissionQueue(limit: ephemeralLimit)))
+                lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength)))
         reference.session = self
         _ = observe { [reference] event in
             if let session = reference.session { observer(session, event) }
@@ -245,12 +230,8 @@ package final class Session: Sendable {
         }
         guard let ended else { return false }
         core.withLock(\.shutdown)?.finished.resolve(())
-        let queuedCalls = core.withLock { core in
-            defer { core.admission = AdmissionQueue(limit: core.admission.limit) }
-            return core.admission.waiters
-        }
         notify(.ended(code))
-        for waiter in queuedCalls { waiter.admissionChanged(.sessionEnded, in: self) }
+        delegate?.sessionDidEnd(self)
         let error = TransportError(code: code, mayBeExecuted: true, detail: rejection(with: code)?.detail ?? "")
         for entry in ended.requests { entry.completion(.failure(entry.details.failure(error))) }
         for handler in ended.watches { handler.notify(.failure(RequestFailure(code, detail: error.detail))) }

@@ -3,25 +3,29 @@
 /// A key fits in 48 bits: 24 for the slot index and 24 for the slot's generation, which counts its previous uses. Keys
 /// serve as the context values that the C client passes to callbacks, which makes a late or duplicate callback
 /// harmless.
-package struct SlotArray<Value> {
-    private struct Slot {
+///
+/// The members are inlinable so that other modules can specialize them.
+@usableFromInline package struct SlotArray<Value> {
+    @usableFromInline struct Slot {
         // The value comes first because the generation often fits in the padding at the end of the value.
-        var value: Value?
-        var generation: UInt32 = 0
+        @usableFromInline var value: Value?
+        @usableFromInline var generation: UInt32 = 0
+
+        @inlinable init() {}
     }
 
     static var keyBits: Int { 48 }
-    private static var indexBits: UInt64 { 24 }
-    private static var mask: UInt32 { 0xFF_FFFF }
+    @inlinable static var indexBits: UInt64 { 24 }
+    @inlinable static var mask: UInt32 { 0xFF_FFFF }
 
-    private var slots: [Slot] = []
-    private var free: [UInt32] = []
+    @usableFromInline var slots: [Slot] = []
+    @usableFromInline var free: [UInt32] = []
 
-    package init() {}
+    @inlinable package init() {}
 
-    var count: Int { slots.count - free.count }
+    @inlinable package var count: Int { slots.count - free.count }
 
-    package mutating func insert(_ value: Value) -> UInt64 {
+    @inlinable package mutating func insert(_ value: Value) -> UInt64 {
         let index: UInt32
         if let reused = free.popLast() {
             index = reused
@@ -34,7 +38,7 @@ package struct SlotArray<Value> {
     }
 
     /// Removes and returns the value, if the key is still valid.
-    package mutating func remove(_ key: UInt64) -> Value? {
+    @inlinable package mutating func remove(_ key: UInt64) -> Value? {
         guard let index = index(of: key), slots[index].value != nil else { return nil }
         var value: Value?
         swap(&value, &slots[index].value)
@@ -42,7 +46,7 @@ package struct SlotArray<Value> {
         return value
     }
 
-    subscript(key: UInt64) -> Value? {
+    @inlinable package subscript(key: UInt64) -> Value? {
         get { index(of: key).flatMap { slots[$0].value } }
         set {
             guard let index = index(of: key), let newValue else { return }
@@ -51,7 +55,7 @@ package struct SlotArray<Value> {
     }
 
     /// Changes the value in place, if the key is still valid.
-    mutating func change(_ key: UInt64, _ body: (inout Value) -> Void) {
+    @inlinable package mutating func change(_ key: UInt64, _ body: (inout Value) -> Void) {
         // Unwrapping in place avoids a copy of the value, and copy-on-write of its arrays and dictionaries.
         guard let index = index(of: key) else { return }
         // swift-format-ignore: NeverForceUnwrap
@@ -59,7 +63,7 @@ package struct SlotArray<Value> {
     }
 
     /// Removes and returns all values that meet `condition`.
-    mutating func removeAll(where condition: (Value) -> Bool = { _ in true }) -> [Value] {
+    @inlinable package mutating func removeAll(where condition: (Value) -> Bool = { _ in true }) -> [Value] {
         var removed: [Value] = []
         for index in slots.indices {
             guard let value = slots[index].value, condition(value) else { continue }
@@ -70,7 +74,7 @@ package struct SlotArray<Value> {
         return removed
     }
 
-    mutating func update(_ body: (inout Value) -> Void) {
+    @inlinable package mutating func update(_ body: (inout Value) -> Void) {
         for index in slots.indices {
             guard var value = slots[index].value else { continue }
             body(&value)
@@ -78,15 +82,15 @@ package struct SlotArray<Value> {
         }
     }
 
-    package func forEach(_ body: (_ key: UInt64, Value) -> Void) {
+    @inlinable package func forEach(_ body: (_ key: UInt64, Value) -> Void) {
         for (index, slot) in slots.enumerated() {
             if let value = slot.value { body(UInt64(slot.generation) << Self.indexBits | UInt64(index), value) }
         }
     }
 
-    static func slot(of key: UInt64) -> Int { Int(key & UInt64(mask)) }
+    @inlinable static func slot(of key: UInt64) -> Int { Int(key & UInt64(mask)) }
 
-    private func index(of key: UInt64) -> Int? {
+    @inlinable func index(of key: UInt64) -> Int? {
         let index = Self.slot(of: key)
         // A free slot's generation differs from that of every key issued for it.
         guard index < slots.count, UInt64(slots[index].generation) == key >> Self.indexBits else { return nil }
@@ -94,7 +98,7 @@ package struct SlotArray<Value> {
     }
 
     /// Frees a slot whose value has been removed.
-    private mutating func release(_ index: Int) {
+    @inlinable mutating func release(_ index: Int) {
         slots[index].generation = (slots[index].generation &+ 1) & Self.mask
         free.append(UInt32(index))
     }

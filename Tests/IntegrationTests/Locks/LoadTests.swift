@@ -169,7 +169,7 @@ import ZooKeeperTestKit
                 let session = try #require(client.keeper.currentSession)
                 func observers() -> Int { session.core.withLock { $0.observers.count } }
                 // Two observers stay: the client, and the tracker of late creates, which the faults may not have started.
-                session.abandonCreate(of: try NodePath("/unused"), logger: client.configuration.logger) { _ in }
+                session.abandonCreate(of: try NodePath("/unused")) { _ in }
                 let end = ContinuousClock.now + client.configuration.sessionTimeout
                 while observers() > 2, ContinuousClock.now < end { try await Task.sleep(for: .milliseconds(50)) }
                 let left = try await client.children(lock.path)

@@ -39,7 +39,7 @@ extension SessionKeeper {
         let error = ZooKeeperError(.closed, operation: "connect")
         failFirstConnection(error)
         for (_, handler) in waiting { handler(.failure(error)) }
-        session?.deferredWork.runBeforeClose()
+        session?.delegate?.sessionWillClose()
         session?.end(.closed)
         let finished = finished
         Task {

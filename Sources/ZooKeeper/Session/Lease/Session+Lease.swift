@@ -154,7 +154,7 @@ extension Session {
 
 extension ZooKeeperError.Code {
     /// Whether the code comes from a server's response, as opposed to the client reporting that no response arrived.
-    var isServerResponse: Bool {
+    package var isServerResponse: Bool {
         switch self {
         case .noNode, .nodeExists, .badVersion, .notEmpty, .notAuthorized, .noChildrenForEphemerals: true
         default: false

@@ -32,7 +32,7 @@ final class Contender: Sendable {
         var ahead: QueueView.Ahead?
         var path: NodePath
         /// Why a contender that timed out was still waiting in the client.
-        var admissionDelay: Session.AdmissionDelay?
+        var admissionDelay: AdmissionDriver.Delay?
     }
 
     /// A successor in the same session can be granted the lock before the holder's znode is deleted. A guarded

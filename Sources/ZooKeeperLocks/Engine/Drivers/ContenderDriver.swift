@@ -42,7 +42,7 @@ protocol ContenderDriver: AnyObject, Sendable {
     var reservedBytes: Int { get }
 
     /// Why the contender is still waiting in the client, if that is known.
-    var admissionDelay: Session.AdmissionDelay? { get }
+    var admissionDelay: AdmissionDriver.Delay? { get }
 
     /// Whether the contender has left every queue.
     var isEnded: Bool { get }

@@ -124,7 +124,7 @@ final class LockQueue: Sendable {
     /// Returns the error for a wait that timed out without a position in the queue.
     ///
     /// - Parameter delay: Why the contender was still waiting in the client, if it was.
-    func timeoutError(on path: NodePath, delay: Session.AdmissionDelay?) -> LockError {
+    func timeoutError(on path: NodePath, delay: AdmissionDriver.Delay?) -> LockError {
         switch delay {
         case .waiters(let count): .timedOut(path, ahead: count + 1, holder: nil)
         case .noRoom(let failure):

@@ -27,7 +27,7 @@ extension MachineDriver {
 
     /// Prepares to pass the lock to a successor in the same session, which then need not wait for the server's response.
     func prepareHandoff(of own: QueueMachine.OwnNode, _ entry: Entry?) {
-        guard let handoff = entry?.session.localHandoff.takeAnnouncement(of: own.name),
+        guard let handoff = entry?.services.localHandoff.takeAnnouncement(of: own.name),
             withCore(\.contender)?.beginLocalHandoff() == true
         else { return }
         withCore { $0.handoffs.append(handoff) }
@@ -46,7 +46,7 @@ extension MachineDriver {
     /// Runs `body` later, unless the contender ends first; see ``DeferredWork``.
     func scheduleDeferred(afterIntervals count: UInt64 = 1, _ body: @escaping @Sendable () -> Void) {
         withCore { core in
-            guard let work = core.entry?.session.deferredWork else { return }
+            guard let work = core.entry?.services.deferredWork else { return }
             core.deferredWork.add(work.schedule(afterIntervals: count, body))
         }
     }
@@ -60,10 +60,10 @@ extension MachineDriver {
     /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all.
     func abandonCreate(_ prefix: String, _ entry: Entry?) {
         guard let session = entry?.session else { return }
-        let (logger, isKey) = (client.configuration.logger, configuration.keyedParent != nil)
+        let isKey = configuration.keyedParent != nil
         for path in paths {
-            session.abandonCreate(of: path.appending(unchecked: prefix), logger: logger) { node in
-                session.deleteInBackground(node, logger: logger) {
+            session.abandonCreate(of: path.appending(unchecked: prefix)) { node in
+                session.deleteInBackground(node) {
                     guard isKey else { return }
                     session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
                 }
@@ -72,7 +72,7 @@ extension MachineDriver {
     }
 
     func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
-        if failure.code == .notAuthorized { entry?.session.addOrphanedNode(name, at: path) }
+        if failure.code == .notAuthorized { entry?.services.orphans.add(name, at: path) }
         entry?.session.countOrphan(path.appending(unchecked: name), isNameKnown: ContenderName(name) != nil)
         client.configuration.logger.report(
             .error, "could not delete a contender's znode; it remains until the session ends",

@@ -7,8 +7,9 @@ extension MachineDriver {
         let wait = client.whenSession { [self] session in
             switch session {
             case .success(let session):
-                if let (path, name) = blockingOrphan(in: session) { return remove(name, at: path, in: session) }
-                requestAdmission(in: session)
+                let services = session.services
+                if let (path, name) = blockingOrphan(in: services) { return remove(name, at: path, in: session) }
+                requestAdmission(from: services.admission, in: session)
             case .failure(let error): post(.sessionEnded(error.code))
             }
         }
@@ -39,7 +40,8 @@ extension MachineDriver {
         guard isCurrent else { return session.removeObserver(observer) }
         let uuid = lockQueue.policy.naming.identifier(entry.services.uuids.withLock { $0.next() })
         post(
-            .enter(uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: session)),
+            .enter(
+                uuid: uuid, isConnected: link == .connected, expectsEmptyQueue: expectsEmptyQueue(in: entry.services)),
             of: entry)
         // The session may have ended before the observer was registered.
         if case .ended(let code) = link { post(.sessionEnded(code), of: entry) }
@@ -47,8 +49,8 @@ extension MachineDriver {
     }
 
     /// Returns an orphaned znode that would block this contender. An earlier contender left it when its delete failed.
-    private func blockingOrphan(in session: Session) -> (path: NodePath, name: String)? {
-        let (orphans, policy) = (session.orphanedNodes, lockQueue.policy)
+    private func blockingOrphan(in services: SessionServices) -> (path: NodePath, name: String)? {
+        let (orphans, policy) = (services.orphans.names, lockQueue.policy)
         guard !orphans.isEmpty else { return nil }
         for path in paths {
             let contenders = (orphans[path] ?? []).compactMap { ContenderName($0) }
@@ -68,13 +70,14 @@ extension MachineDriver {
         let node = path.appending(unchecked: name)
         session.submit(.delete(node, version: nil), deadline: deadline) { [self] deleted in
             guard case .failure(let failure) = deleted, failure.code == .notAuthorized else {
-                if deleted.isRemoval { session.removeOrphanedNode(name, at: path) }
+                if deleted.isRemoval { session.services.orphans.remove(name, at: path) }
                 return enterQueue()
             }
             // The server checks the permission first, so the znode may already have been deleted.
             session.submit(.exists(node, watch: nil), deadline: deadline) { [self] found in
                 switch found {
-                case .failure(let failure) where failure.code == .noNode: session.removeOrphanedNode(name, at: path)
+                case .failure(let failure) where failure.code == .noNode:
+                    session.services.orphans.remove(name, at: path)
                 case .failure(let failure) where failure.code != .notAuthorized: break
                 case .success, .failure: return post(.giveUp(.failed(.blockedByOrphan(at: path), operation: "acquire")))
                 }
@@ -147,7 +150,7 @@ extension MachineDriver {
     func end() {
         leaveKeys()
         if let reservation = withCore({ $0.reservation.take() }) {
-            reservation.session.returnTicket(reservation.ticket)
+            reservation.admission.returnTicket(reservation.ticket, in: reservation.session)
         }
         let (contender, entry, observer, sessionWait, watches, listWatches, deferredWork) = withCore { core in
             defer {
@@ -167,7 +170,7 @@ extension MachineDriver {
         guard let session = entry?.session else { return }
         watches.forEach { session.unsubscribe(from: $0) }
         for watch in listWatches { session.unsubscribe(from: watch) }
-        deferredWork.forEach { session.deferredWork.cancel($0) }
+        deferredWork.forEach { entry?.services.deferredWork.cancel($0) }
         if let observer { session.removeObserver(observer) }
     }
 }

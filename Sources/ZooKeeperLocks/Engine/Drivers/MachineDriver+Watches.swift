@@ -11,7 +11,9 @@ extension MachineDriver {
         _ path: NodePath, joining: Bool = false, _ entry: Entry,
         as event: @escaping @Sendable (Result<QueueListing, RequestFailure>) -> Machine.Event
     ) {
-        entry.session.list(path, within: client.configuration.requestTimeout, joining: joining) {
+        entry.services.listings.list(
+            path, in: entry.session, within: client.configuration.requestTimeout, joining: joining
+        ) {
             let listing = $0.map { $0.read { QueueListing($0) } }
             entry.post(event(listing.mapError { $0.requiringPermission("read", on: path) }))
         }

@@ -28,7 +28,7 @@ protocol MachineDriver: ContenderDriver, AdmissionWaiter {
     func defersWatch(on name: String) -> Bool
 
     /// Returns whether the queue is expected to have no other contenders.
-    func expectsEmptyQueue(in session: Session) -> Bool
+    func expectsEmptyQueue(in services: SessionServices) -> Bool
 
     /// Replaces the machine's `old` subscriptions in the session with new ones. Only one thread calls this at a time.
     func updateSubscriptions(

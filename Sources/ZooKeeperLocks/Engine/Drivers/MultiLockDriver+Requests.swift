@@ -48,11 +48,14 @@ extension MultiLockDriver {
             position(node).map { (path: paths[node.queue], last: $0.last) }
         }
         let (session, deadline) = (entry.session, deadline)
-        for position in positions { session.recordDeleteSent(sequence: position.last, in: position.path) }
+        for position in positions {
+            entry.services.fastPaths.recordDeleteSent(sequence: position.last, in: position.path)
+        }
         session.submit(request(.removeAll(nodes, recording: recording)), deadline: deadline) { result in
             if case .success = result {
                 for position in positions {
-                    session.recordDelete(sequence: position.last, in: position.path, deadline: deadline)
+                    entry.services.fastPaths.recordDelete(
+                        sequence: position.last, in: position.path, of: entry.session, deadline: deadline)
                 }
             }
             entry.post(.removedAll(result.map { _ in }))
@@ -67,7 +70,9 @@ extension MultiLockDriver {
     /// - Parameter nodes: The znodes whose existence has not been verified yet.
     private func verify(_ nodes: [Node], _ step: Int, _ entry: Entry) {
         // If the client cannot read any of the znodes, another write at least shows that the session is alive.
-        entry.session.verify(nodes.isEmpty ? [paths[0]] : nodes.map(path), deadline: deadline) { [self] result in
+        entry.services.verifications.verify(
+            nodes.isEmpty ? [paths[0]] : nodes.map(path), in: entry.session, deadline: deadline
+        ) { [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
                 return entry.post(.verified(step: step, result.map { _ in }))
             }
@@ -106,7 +111,7 @@ extension MultiLockDriver {
                 return failure
             }
             let entered = (try? result.get()).flatMap { MultiLockMachine.Entered($0, count: paths.count) }
-            let isFirst = entered.map { recordCreates($0.names, in: entry.session) } ?? false
+            let isFirst = entered.map { recordCreates($0.names, of: entry) } ?? false
             entry.post(queueRequest.event(result, in: entry.session.id, count: paths.count, isFirst: isFirst))
         }
     }
@@ -190,18 +195,20 @@ extension MultiLockDriver {
 
 /// The fast path for queues that no other contender has entered recently; see ``UncontendedFastPath``.
 extension MultiLockDriver {
-    func expectsEmptyQueue(in session: Session) -> Bool {
-        session.expectsEmptyQueue(atAll: paths)
+    func expectsEmptyQueue(in services: SessionServices) -> Bool {
+        services.fastPaths.expectsEmptyQueue(atAll: paths)
     }
 
     /// Records the znodes that were created.
     ///
     /// - Returns: `true` if the contender is first in every queue.
-    fileprivate func recordCreates(_ names: [String], in session: Session) -> Bool {
+    fileprivate func recordCreates(_ names: [String], of entry: Entry) -> Bool {
         var isFirst = true
         for (queue, name) in names.enumerated() {
             guard let position = position(Node(queue: queue, name: name)) else { return false }
-            if !session.recordCreate(sequence: position.number, through: position.last, in: paths[queue]) {
+            if !entry.services.fastPaths.recordCreate(
+                sequence: position.number, through: position.last, in: paths[queue])
+            {
                 isFirst = false
             }
         }

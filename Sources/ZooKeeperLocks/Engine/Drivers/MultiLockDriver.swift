@@ -97,7 +97,7 @@ final class MultiLockDriver: MachineDriver {
     }
 
     private func listen(to nodes: Set<String>, _ entry: Entry, _ listeners: inout [String: LocalHandoff.ListenerID]) {
-        let localHandoff = entry.session.localHandoff
+        let localHandoff = entry.services.localHandoff
         for (node, listener) in listeners where !nodes.contains(node) {
             localHandoff.stopListening(listener)
             listeners[node] = nil

@@ -88,7 +88,8 @@ extension QueueDriver {
             recordKeyPathCreated(entry)
         case .contendedKey: entry.services.keys.table.withLock { $0.recordContention(path) }
         case .sequenceNumbers(let numbers):
-            isFirst = entry.session.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
+            isFirst = entry.services.fastPaths.recordCreate(
+                sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
             if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
         case .nothing: break
         }
@@ -105,7 +106,7 @@ extension QueueDriver {
                 hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
         let last = exit.emptiesThrough
-        if let last { session.recordDeleteSent(sequence: last, in: path) }
+        if let last { entry.services.fastPaths.recordDeleteSent(sequence: last, in: path) }
         if exit.isGrouped {
             let write = QueueWrite(path: path, kind: .leave(node: node(name)))
             return entry.services.writes.submit(write, in: session, timeout: client.configuration.requestTimeout) {
@@ -121,18 +122,23 @@ extension QueueDriver {
     private func deleted(
         _ name: String, _ result: Result<Void, RequestFailure>, emptiesThrough last: Int32?, _ entry: Entry
     ) {
-        if let last, case .success = result { entry.session.recordDelete(sequence: last, in: path, deadline: deadline) }
+        if let last, case .success = result {
+            entry.services.fastPaths.recordDelete(sequence: last, in: path, of: entry.session, deadline: deadline)
+        }
         entry.post(.deleted(name: name, result))
     }
 
     private func verify(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
-        entry.session.verify([path.appending(unchecked: name)], deadline: deadline) { [self] result in
+        entry.services.verifications.verify([path.appending(unchecked: name)], in: entry.session, deadline: deadline) {
+            [self] result in
             guard case .failure(let failure) = result, failure.code == .notAuthorized else {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }
             // The contender cannot read its own znode. The denial shows that the znode exists, and any other write
             // shows that the session is alive.
-            entry.session.verify([path], deadline: deadline) { entry.post(queueRequest.event($0.map { _ in .done })) }
+            entry.services.verifications.verify([path], in: entry.session, deadline: deadline) {
+                entry.post(queueRequest.event($0.map { _ in .done }))
+            }
         }
     }
 

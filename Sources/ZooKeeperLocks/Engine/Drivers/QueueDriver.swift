@@ -74,10 +74,10 @@ final class QueueDriver: MachineDriver {
         }
     }
 
-    func expectsEmptyQueue(in session: Session) -> Bool {
+    func expectsEmptyQueue(in services: SessionServices) -> Bool {
         switch QueueAccess.Predictor(lockQueue.policy) {
-        case .fastPath: session.expectsEmptyQueue(at: path)
-        case .keyTable: session.services.keys.table.withLock { $0.expectsMissingPath(path) }
+        case .fastPath: services.fastPaths.expectsEmptyQueue(at: path)
+        case .keyTable: services.keys.table.withLock { $0.expectsMissingPath(path) }
         }
     }
 
@@ -85,9 +85,9 @@ final class QueueDriver: MachineDriver {
         _ subscriptions: QueueMachine.Subscriptions, replacing old: QueueMachine.Subscriptions, of entry: Entry
     ) {
         if subscriptions.predecessor != old.predecessor {
-            if let listener = withCore(\.driverState.listener) { entry.session.localHandoff.stopListening(listener) }
+            if let listener = withCore(\.driverState.listener) { entry.services.localHandoff.stopListening(listener) }
             let listener = subscriptions.predecessor.map {
-                entry.session.localHandoff.listen(to: $0) { entry.post(.predecessorYielded($0)) }
+                entry.services.localHandoff.listen(to: $0) { entry.post(.predecessorYielded($0)) }
             }
             withCore { $0.driverState.listener = listener }
         }

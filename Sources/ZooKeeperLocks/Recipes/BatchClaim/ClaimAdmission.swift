@@ -34,13 +34,13 @@ final class ClaimAdmission: AdmissionWaiter {
             path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), waits: true,
             caller: .init(for: [], on: recipe.client, in: bodies))
         demand.outlastsTicket = true
-        let admission = session.requestAdmission(demand, for: self)
+        let admission = session.services.admission.requestAdmission(demand, for: self, in: session)
         ticket.resolve(admission.ticket)
         if let event = admission.event { admissionChanged(event, in: session) }
-        if admission.isQueued { session.admitQueuedCalls() }
+        if admission.isQueued { session.services.admission.admitQueuedCalls(in: session) }
     }
 
-    func admissionChanged(_ event: Session.AdmissionEvent, in session: Session) {
+    func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
         switch event {
         case .rejected(var failure):
             failure.wasNeverSent = true
@@ -54,7 +54,9 @@ final class ClaimAdmission: AdmissionWaiter {
     func wait(until deadline: ContinuousClock.Instant) async -> Outcome {
         if let outcome = outcome.current { return outcome }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
-            if case .noRoom(let failure)? = ticket.current.flatMap(session.delay(of:)) {
+            if case .noRoom(let failure)? = ticket.current.flatMap({
+                session.services.admission.delay(of: $0, in: session)
+            }) {
                 outcome.resolve(.failure(failure))
             } else {
                 outcome.resolve(.failure(RequestFailure(.requestTimedOut)))
@@ -66,6 +68,6 @@ final class ClaimAdmission: AdmissionWaiter {
 
     /// Must be called when the claim has ended.
     func end() {
-        if let ticket = ticket.current { session.returnTicket(ticket) }
+        if let ticket = ticket.current { session.services.admission.returnTicket(ticket, in: session) }
     }
 }

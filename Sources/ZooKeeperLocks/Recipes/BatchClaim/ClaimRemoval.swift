@@ -51,7 +51,7 @@ struct ClaimRemoval: Sendable {
     func startIfClaimArrives() {
         var removal = self
         removal.claimMayArriveLate = false
-        session.abandonCreate(of: paths.marker, logger: logger) { [removal] _ in removal.start() }
+        session.abandonCreate(of: paths.marker) { [removal] _ in removal.start() }
     }
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {

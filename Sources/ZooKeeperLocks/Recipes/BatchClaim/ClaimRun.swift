@@ -113,7 +113,7 @@ final class ClaimRun: Sendable {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submitCounted(request, ticket: ticket, deadline: deadline) { [self] in
+        session.submitCounted(request, ticket: ticket?.key, deadline: deadline) { [self] in
             handle(Self.response($0), index)
         }
     }

@@ -62,7 +62,7 @@ import ZooKeeperTestKit
 
     private func waitForQueuedCalls(_ count: Int, _ lease: Lease) async throws {
         let session = try #require(lease.contender.session)
-        try await waitUntil { session.queuedCallCount == count }
+        try await waitUntil { session.services.queuedCallCount == count }
     }
 
     // MARK: Direct requests
@@ -213,7 +213,7 @@ import ZooKeeperTestKit
                     }
                 }
                 let session = try #require(probe.contender.session)
-                try await waitUntil { holders.value + session.queuedCallCount == 150 }
+                try await waitUntil { holders.value + session.services.queuedCallCount == 150 }
                 #expect(try await ephemeralBytes(client) <= Self.limit)
                 isFull.resolve(())
             }
@@ -235,7 +235,7 @@ import ZooKeeperTestKit
                         order.append(number)
                         await lease.release()
                     }
-                    try await waitUntil { Set(entered.all).count + session.queuedCallCount == number + 1 }
+                    try await waitUntil { Set(entered.all).count + session.services.queuedCallCount == number + 1 }
                 }
                 // The holder is not in a body, so the client cannot know that the waiters depend on this call.
                 try await client.keyedLock("/other").withLocks((0..<20).map(name)) { _ in }
@@ -259,7 +259,7 @@ import ZooKeeperTestKit
             #expect(try await jobs.claim(Array(items[..<400]), upTo: 400).isEmpty)
             // These items are free, so the claim runs out of room and then waits.
             async let second = jobs.claim(Array(items[400...]), upTo: 400)
-            try await waitUntil { first.session.queuedCallCount == 1 }
+            try await waitUntil { first.session.services.queuedCallCount == 1 }
             await first.release()
             let batch = try await second
             #expect(batch.count == 400 && batch.items.allSatisfy { $0.attempt == 1 })
@@ -298,7 +298,7 @@ import ZooKeeperTestKit
                         }
                     }
                 }
-                try await waitUntil { holders.all.count + (holders.all.first?.queuedCallCount ?? 0) == 60 }
+                try await waitUntil { holders.all.count + (holders.all.first?.services.queuedCallCount ?? 0) == 60 }
                 #expect(try await ephemeralBytes(client) <= Self.limit / 16 * 15)
                 isFull.resolve(())
             }
@@ -314,7 +314,7 @@ import ZooKeeperTestKit
 
             let first = try await jobs.claim((0..<30).map(name), upTo: 30)
             async let second = jobs.claim((30..<60).map(name), upTo: 30)
-            try await waitUntil { first.session.queuedCallCount == 1 }
+            try await waitUntil { first.session.services.queuedCallCount == 1 }
             #expect(try await ephemeralBytes(client) <= Self.limit)
             await first.release()
             let batch = try await second

@@ -30,7 +30,7 @@ final class KeyPaths: Sendable {
         shutdownObservers.withLock { $0.append(observer) }
         // If the cleanup has already started, this only removes the observer.
         guard table.withLock(\.hasUnusedPaths) else { return cleanUp(in: session, of: client) }
-        session.deferredWork.schedule(runsOnClose: true) { [self] in cleanUp(in: session, of: client) }
+        session.services.deferredWork.schedule(runsOnClose: true) { [self] in cleanUp(in: session, of: client) }
     }
 
     /// The requests of one cleanup, which a shutdown waits for.

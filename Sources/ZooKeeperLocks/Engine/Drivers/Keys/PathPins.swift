@@ -58,11 +58,10 @@ final class PathPins: Sendable {
     }
 
     private func remove(_ node: NodePath) {
-        session.deleteInBackground(node, logger: lockQueue.client.configuration.logger)
+        session.deleteInBackground(node)
     }
 
     private func abandon(_ node: NodePath) {
-        let logger = lockQueue.client.configuration.logger
-        session.abandonCreate(of: node, logger: logger) { [session] in session.deleteInBackground($0, logger: logger) }
+        session.abandonCreate(of: node) { [session] in session.deleteInBackground($0) }
     }
 }

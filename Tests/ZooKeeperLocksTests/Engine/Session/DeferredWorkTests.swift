@@ -2,6 +2,7 @@ import Locking
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 @Suite struct DeferredWorkTests {
     @Test func itemRunsNoEarlierThanItsIntervalsEvenIfTheTimerIsAlreadyRunning() async {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 /// Tests when a session can infer from sequence numbers that it is first in an uncontended queue.
 @Suite struct UncontendedFastPathTests {

@@ -14,29 +14,29 @@
 ///
 /// If the session expects an empty queue and is wrong, it must list the queue after all, which costs an extra round
 /// trip. It therefore uses the fast path only after several consecutive uncontended acquisitions.
-package struct UncontendedFastPath: Hashable, Sendable {
+struct UncontendedFastPath: Hashable, Sendable {
     /// Deliberate bugs for mutation testing. Production code always uses the defaults, which enable none of them. The
     /// simulation enables one bug at a time and must detect the consequences.
-    package struct InjectedBugs: Hashable, Sendable {
+    struct InjectedBugs: Hashable, Sendable {
         /// Bug: accepts any parent znode at the same path, even one that was deleted and recreated.
-        package var trustsRecreatedParent = false
+        var trustsRecreatedParent = false
         /// Bug: accepts any higher sequence number instead of only the next one.
-        package var ignoresSequenceGaps = false
+        var ignoresSequenceGaps = false
         /// Bug: continues to trust a watch that was set on an earlier connection.
-        package var trustsStaleWatch = false
+        var trustsStaleWatch = false
         /// The number of consecutive uncontended acquisitions required before the fast path is used. This is not a bug;
         /// the simulation lowers it to reach the fast path sooner.
-        package var minimumStreak = 8
+        var minimumStreak = 8
 
-        package init() {}
+        init() {}
     }
 
-    package enum Watch: Hashable, Sendable {
+    enum Watch: Hashable, Sendable {
         case none
         case requested(Int)
         case set(Int)
 
-        package var attempt: Int? {
+        var attempt: Int? {
             switch self {
             case .none: nil
             case .requested(let attempt), .set(let attempt): attempt
@@ -45,36 +45,36 @@ package struct UncontendedFastPath: Hashable, Sendable {
     }
 
     private let injectedBugs: InjectedBugs
-    package private(set) var watch = Watch.none
+    private(set) var watch = Watch.none
     /// The number of watches requested so far.
     private var attempts = 0
     /// A sequence number up to which, inclusive, the queue is known to have no entries, or `nil` if none is known.
-    package private(set) var deletedThrough: Int32?
+    private(set) var deletedThrough: Int32?
     /// Whether the parent has been watched continuously since a child with a number up to `deletedThrough` existed.
-    package private(set) var isParentVerified = false
+    private(set) var isParentVerified = false
     /// The sequence number of the child that this session created most recently, or `nil` once it has been deleted.
-    package private(set) var latestSequence: Int32?
-    package private(set) var isDeletePending = false
+    private(set) var latestSequence: Int32?
+    private(set) var isDeletePending = false
     /// The number of consecutive times that no other contender joined between two of this session's children.
-    package private(set) var streak = 0
-    package private(set) var requiredStreak: Int
-    package private(set) var isInUse = false
+    private(set) var streak = 0
+    private(set) var requiredStreak: Int
+    private(set) var isInUse = false
 
-    package init(_ injectedBugs: InjectedBugs = InjectedBugs()) {
+    init(_ injectedBugs: InjectedBugs = InjectedBugs()) {
         self.injectedBugs = injectedBugs
         requiredStreak = injectedBugs.minimumStreak
     }
 
-    package var isWatched: Bool { watch != .none }
+    var isWatched: Bool { watch != .none }
 
     /// Whether the next entry of this session will probably be the first in the queue.
-    package var isLikelyEmpty: Bool {
+    var isLikelyEmpty: Bool {
         guard case .set = watch else { return false }
         return streak >= requiredStreak && (deletedThrough != nil && isParentVerified || isDeletePending)
     }
 
     /// Returns whether to use the fast path for the next entry and, if so, records that it is in use.
-    package mutating func useIfAvailable() -> Bool {
+    mutating func useIfAvailable() -> Bool {
         guard isLikelyEmpty else { return false }
         isInUse = true
         return true
@@ -84,7 +84,7 @@ package struct UncontendedFastPath: Hashable, Sendable {
     /// `last`.
     ///
     /// - Returns: `true` if the child is known to be first in the queue, or `false` if its position is unknown.
-    package mutating func recordCreate(sequence number: Int32, through last: Int32) -> Bool {
+    mutating func recordCreate(sequence number: Int32, through last: Int32) -> Bool {
         let isConsecutive =
             deletedThrough.map { injectedBugs.ignoresSequenceGaps ? number > $0 : $0 < .max && number == $0 + 1 }
             ?? false
@@ -106,12 +106,12 @@ package struct UncontendedFastPath: Hashable, Sendable {
 
     /// Records that the session has sent a delete request for the child with this sequence number, and that the child
     /// was first in the queue.
-    package mutating func recordDeleteSent(sequence last: Int32) {
+    mutating func recordDeleteSent(sequence last: Int32) {
         isDeletePending = latestSequence == last
     }
 
     /// Records that the child has been deleted and that it existed until that deletion.
-    package mutating func recordDelete(sequence last: Int32) {
+    mutating func recordDelete(sequence last: Int32) {
         guard latestSequence == last else { return }
         (deletedThrough, latestSequence, isDeletePending) = (last, nil, false)
         isParentVerified = injectedBugs.trustsRecreatedParent
@@ -121,26 +121,26 @@ package struct UncontendedFastPath: Hashable, Sendable {
     // MARK: Watching the parent
 
     /// Returns the attempt number for a new watch if the session should start watching the parent, or `nil` otherwise.
-    package mutating func requestWatchIfNeeded() -> Int? {
+    mutating func requestWatchIfNeeded() -> Int? {
         guard watch == .none, streak + 1 >= requiredStreak else { return nil }
         attempts += 1
         watch = .requested(attempts)
         return attempts
     }
 
-    package mutating func recordWatchSet(_ attempt: Int) {
+    mutating func recordWatchSet(_ attempt: Int) {
         if watch == .requested(attempt) { watch = .set(attempt) }
     }
 
     /// Records that the parent has changed, or cannot be watched.
-    package mutating func recordWatchEnded(_ attempt: Int) {
+    mutating func recordWatchEnded(_ attempt: Int) {
         guard watch.attempt == attempt else { return }
         watch = .none
         reset()
     }
 
     /// Records that the connection was lost. From now on, changes to the parent may be reported too late.
-    package mutating func disconnected() {
+    mutating func disconnected() {
         guard !injectedBugs.trustsStaleWatch else { return }
         watch = .none
         reset()

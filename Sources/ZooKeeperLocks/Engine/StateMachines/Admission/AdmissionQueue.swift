@@ -1,3 +1,5 @@
+import ZooKeeper
+
 /// Decides when the lock calls of a session may enter their queues. It is a pure value, with no clock or I/O.
 ///
 /// A call is admitted when the ``EntryWindow`` has room for its requests and the session has room for its ephemeral
@@ -134,8 +136,8 @@ struct AdmissionQueue<Waiter> {
     func isCrowded(for ticket: Ticket, otherBytes: Int) -> Bool {
         // Each contender also has a watch of the same size as its znode. A holder can do without, but a waiter cannot.
         let isShortOfWatches =
-            reservedBytes >= WatchTable.byteBudget - WatchTable.essentialReserve
-            && waitingBytes >= WatchTable.essentialReserve / 2
+            reservedBytes >= Session.watchBudget - Session.watchBudget / 8
+            && waitingBytes >= Session.watchBudget / 8 / 2
         return waitingBytes >= limit / 2 || isShortOfWatches || needsReserve(ticket, otherBytes: otherBytes)
     }
 

@@ -5,7 +5,7 @@ import Locking
 /// When a session ends, the leader lists all of those paths in one transaction. If it exceeds the servers' buffer
 /// limit, the followers leave the quorum, and no server that has logged it can restart (ZOOKEEPER-4306).
 ///
-/// A contender reserves room for its znodes when it is admitted; see ``AdmissionQueue``. Every other request that may
+/// A contender reserves room for its znodes when it is admitted; see ``SessionDelegate``. Every other request that may
 /// create or delete an ephemeral znode must be sent through this extension, which counts it in the
 /// ``EphemeralLedger``.
 extension Session {
@@ -23,7 +23,7 @@ extension Session {
     /// - Parameter ticket: An admitted call whose reservation is used first. Beyond that reservation, the request
     ///   leaves as much room for nested calls as the call itself had to.
     package func submitCounted(
-        _ request: Request, ticket: AdmissionTicket? = nil, deadline: ContinuousClock.Instant,
+        _ request: Request, ticket: UInt64? = nil, deadline: ContinuousClock.Instant,
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         switch beginChange(request, ticket: ticket) {
@@ -68,13 +68,13 @@ extension Session {
 
     private struct CountedRequest: Sendable {
         var change: EphemeralLedger.Change
-        var ticket: AdmissionTicket?
+        var ticket: UInt64?
         /// The room that was taken from the ticket's reservation.
         var drawnBytes = 0
     }
 
     /// Returns `nil` for a request that cannot affect the count.
-    private func beginChange(_ request: Request, ticket: AdmissionTicket?) -> Result<CountedRequest?, RequestFailure> {
+    private func beginChange(_ request: Request, ticket: UInt64?) -> Result<CountedRequest?, RequestFailure> {
         let operations: [Transaction.Operation]
         switch request {
         case .create(let path, _, let mode, _) where mode.isEphemeral:
@@ -87,8 +87,17 @@ extension Session {
             // A request in a session that has ended is never sent, and must fail with the reason for that.
             if case .ended = core.connectionStatus { return .success(nil) }
             let growth = core.ephemerals.growth(after: operations)
-            guard let drawn = core.admission.draw(growth, from: ticket, otherBytes: core.ephemerals.bytes) else {
-                return .failure(core.noRoomFailure("no room for \(growth) more bytes"))
+            let drawn: Int? =
+                if growth <= 0 {
+                    0
+                } else if let ticket {
+                    core.delegate?.draw(growth, from: ticket, countedBytes: core.ephemerals.bytes)
+                } else {
+                    core.ephemeralBytes + growth <= ephemeralLimit ? 0 : nil
+                }
+            guard let drawn else {
+                return .failure(
+                    .noRoom(usedBytes: core.ephemeralBytes, limit: ephemeralLimit, "no room for \(growth) more bytes"))
             }
             return .success(
                 CountedRequest(change: core.ephemerals.begin(operations), ticket: ticket, drawnBytes: drawn))
@@ -102,21 +111,23 @@ extension Session {
             guard let ticket = request.ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else {
                 return
             }
-            core.admission.changeReservation(of: ticket, by: request.drawnBytes)
+            core.delegate?.refund(request.drawnBytes, to: ticket)
         }
-        admitQueuedCalls()
+        delegate?.sessionDidFreeRoom(self)
     }
 }
 
 extension Session.Core {
     /// The number of bytes that the session's ephemeral paths may currently occupy.
-    var ephemeralBytes: Int { ephemerals.bytes + admission.reservedBytes }
+    var ephemeralBytes: Int { ephemerals.bytes + (delegate?.reservedBytes ?? 0) }
+}
 
-    func noRoomFailure(_ problem: String) -> RequestFailure {
+extension RequestFailure {
+    package static func noRoom(usedBytes: Int, limit: Int, _ problem: String) -> RequestFailure {
         RequestFailure(
             .tooManyEphemeralNodes,
-            detail: "\(problem): the paths of this session's ephemeral znodes take \(ephemeralBytes) bytes, and "
-                + "maximumEphemeralBytes is \(admission.limit), of which lock calls leave 1/16 for nested calls; "
+            detail: "\(problem): the paths of this session's ephemeral znodes take \(usedBytes) bytes, and "
+                + "maximumEphemeralBytes is \(limit), of which lock calls leave 1/16 for nested calls; "
                 + "\(ZooKeeperError.Code.ephemeralRemedy)")
     }
 }

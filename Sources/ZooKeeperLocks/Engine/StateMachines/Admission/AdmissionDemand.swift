@@ -1,5 +1,7 @@
+import ZooKeeper
+
 /// What a call needs from its session in order to enter a queue.
-package struct AdmissionDemand: Sendable {
+struct AdmissionDemand: Sendable {
     /// The path of the queue, or of the first one.
     var path: NodePath
     /// The total size of the call's ephemeral znodes; see ``Session/ephemeralSize(of:)``.
@@ -10,28 +12,28 @@ package struct AdmissionDemand: Sendable {
     var waits: Bool
     var caller: Caller
     /// Whether the call's znodes move to the ``EphemeralLedger`` and outlast its ticket, as those of a batch do.
-    package var outlastsTicket = false
+    var outlastsTicket = false
 
     /// The locks that the calling task holds in the same client.
-    package struct Caller: Sendable {
+    struct Caller: Sendable {
         /// The number of bodies that enclose the call.
-        package var depth = 0
+        var depth = 0
         /// The room that cannot become free before the call has ended.
-        package var heldBytes = 0
+        var heldBytes = 0
         /// Whether the caller holds a share of the requested lock. Only the queue can show whether such a call would
         /// deadlock, so it is never deferred.
-        package var holdsRequestedLock = false
+        var holdsRequestedLock = false
 
-        package init() {}
+        init() {}
     }
 
-    package init(path: NodePath, bytes: Int, weight: Int, waits: Bool, caller: Caller) {
+    init(path: NodePath, bytes: Int, weight: Int, waits: Bool, caller: Caller) {
         (self.path, self.bytes, self.weight, self.waits, self.caller) = (path, bytes, weight, waits, caller)
     }
 }
 
 /// Identifies a call's place in an ``AdmissionQueue`` and, once the call is admitted, its reservation.
-package struct AdmissionTicket: Hashable, Sendable {
+struct AdmissionTicket: Hashable, Sendable {
     let key: UInt64
 }
 

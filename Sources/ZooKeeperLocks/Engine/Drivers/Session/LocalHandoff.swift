@@ -4,9 +4,9 @@ import Locking
 ///
 /// Notifications stay within the session and are not stored. A listener that registers too late learns of the change
 /// from the servers instead.
-package final class LocalHandoff: Sendable {
-    package struct ListenerID: Hashable, Sendable {
-        package let node: String
+final class LocalHandoff: Sendable {
+    struct ListenerID: Hashable, Sendable {
+        let node: String
         fileprivate let number: UInt64
     }
 
@@ -29,7 +29,7 @@ package final class LocalHandoff: Sendable {
     /// - Parameters:
     ///   - node: The name of the znode, which is unique to one contender.
     ///   - handler: The closure to call. It receives `node` as its argument.
-    package func listen(to node: String, handler: @escaping @Sendable (String) -> Void) -> ListenerID {
+    func listen(to node: String, handler: @escaping @Sendable (String) -> Void) -> ListenerID {
         state.withLock { state in
             state.last += 1
             state.listeners[node] = Listener(number: state.last, handler: handler)
@@ -37,7 +37,7 @@ package final class LocalHandoff: Sendable {
         }
     }
 
-    package func stopListening(_ id: ListenerID) {
+    func stopListening(_ id: ListenerID) {
         let listener = state.withLock { state -> Listener? in
             guard state.listeners[id.node]?.number == id.number else { return nil }
             return state.listeners.removeValue(forKey: id.node)
@@ -46,7 +46,7 @@ package final class LocalHandoff: Sendable {
     }
 
     /// Removes the znode's listener, and returns a function that calls it; `nil` if there is no listener.
-    package func takeAnnouncement(of node: String) -> (@Sendable () -> Void)? {
+    func takeAnnouncement(of node: String) -> (@Sendable () -> Void)? {
         // Most releases have no listener, and removing a key from an empty dictionary would still hash it.
         let listener = state.withLock { $0.listeners.isEmpty ? nil : $0.listeners.removeValue(forKey: node) }
         guard let listener else { return nil }

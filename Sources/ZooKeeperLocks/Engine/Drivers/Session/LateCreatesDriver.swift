@@ -8,20 +8,20 @@ extension Session {
     /// - Parameters:
     ///   - path: The path in the request. No other create request may use it.
     ///   - remove: Called if the znode appears. It is kept until the session ends, so it must not retain the client.
-    func abandonCreate(of path: NodePath, logger: Logger, remove: @escaping @Sendable (NodePath) -> Void) {
-        attachments.value(of: LateCreatesDriver.self) { LateCreatesDriver(logger) }.abandon(path, in: self, remove)
+    func abandonCreate(of path: NodePath, remove: @escaping @Sendable (NodePath) -> Void) {
+        services.lateCreates.abandon(path, in: self, remove)
     }
 
     /// Deletes a znode whose name is never reused, and retries until it is deleted or the session ends.
-    func deleteInBackground(_ node: NodePath, logger: Logger, then deleted: @escaping @Sendable () -> Void = {}) {
+    func deleteInBackground(_ node: NodePath, then deleted: @escaping @Sendable () -> Void = {}) {
         submitCounted(.delete(node, version: nil), deadline: .now + timeout) { [self] result in
             guard case .failure(let failure) = result, failure.code != .noNode else { return deleted() }
             if failure.code.isTransient {
                 TimerThread.shared.schedule(at: .now + .milliseconds(100)) { [self] in
-                    deleteInBackground(node, logger: logger, then: deleted)
+                    deleteInBackground(node, then: deleted)
                 }
             } else if !failure.isTransient {
-                if failure.code == .notAuthorized { addOrphanedNode(String(node.name), at: node.parent ?? .root) }
+                if failure.code == .notAuthorized { services.orphans.add(String(node.name), at: node.parent ?? .root) }
                 countOrphan(node, isNameKnown: true)
                 logger.report(
                     .error, "could not delete an unused znode; it remains until the session ends",
@@ -32,7 +32,7 @@ extension Session {
 }
 
 /// Performs the actions of a session's ``LateCreates``. It retains the session only until the session ends.
-private final class LateCreatesDriver: Sendable {
+final class LateCreatesDriver: Sendable {
     typealias Removal = @Sendable (NodePath) -> Void
 
     private struct State {
@@ -42,9 +42,6 @@ private final class LateCreatesDriver: Sendable {
     }
 
     private let state = Locked(State())
-    private let logger: Logger
-
-    init(_ logger: Logger) { self.logger = logger }
 
     func abandon(_ path: NodePath, in session: Session, _ remove: @escaping Removal) {
         let isFirst = state.withLock { state in
@@ -78,7 +75,7 @@ private final class LateCreatesDriver: Sendable {
             case .startTimer:
                 TimerThread.shared.schedule(at: .now + session.timeout / 2) { [self] in post(.timerFired) }
             case .reportOverflow:
-                logger.report(
+                session.logger.report(
                     .warning,
                     "too many create requests were lost to track them all; if a server executes one of the oldest, its znode remains until the session ends"
                 )

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 @Suite(.lightweight) struct SessionListingTests {
     private let path = NodePath(unchecked: "/lock")
@@ -13,7 +14,7 @@ import Testing
     private final class ResultRecorder: Sendable {
         let responses = Locked<[String]>([])
 
-        func handler(_ name: String) -> Session.ListHandler {
+        func handler(_ name: String) -> SharedListings.Handler {
             { result in
                 let outcome =
                     switch result {
@@ -31,7 +32,8 @@ import Testing
         _ session: Session, _ recorder: ResultRecorder, _ name: String, joining: Bool = false,
         within timeout: Duration = .seconds(60)
     ) {
-        session.list(path, within: timeout, joining: joining, handler: recorder.handler(name))
+        session.services.listings.list(
+            path, in: session, within: timeout, joining: joining, handler: recorder.handler(name))
     }
 
     @Test func callersDuringInFlightListingShareNextListing() throws {
@@ -48,7 +50,7 @@ import Testing
         session.complete(transport.ids[1], .success(.done))
         session.complete(transport.ids[2], .success(.children(["b"], Stat())))
         #expect(recorder.all.suffix(2) == ["second: b", "third: b"])
-        #expect(session.core.withLock { $0.listings.isEmpty })
+        #expect(session.services.listings.isIdle)
         list(session, recorder, "fourth", joining: true)
         #expect(transport.ids.count == 4)
         session.end(.closed)
@@ -63,7 +65,7 @@ import Testing
         try #require(transport.ids.count == 2)
         session.complete(transport.ids[1], .success(.children([], Stat())))
         #expect(recorder.all.count == 2)
-        #expect(session.core.withLock { $0.listings.isEmpty })
+        #expect(session.services.listings.isIdle)
         session.end(.closed)
     }
 
@@ -71,8 +73,8 @@ import Testing
     @Test func sessionEndFailsEveryCallerOnce() throws {
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
-        session.list(path, within: .seconds(60)) { [path] _ in
-            session.list(path, within: .seconds(60), handler: recorder.handler("again"))
+        session.services.listings.list(path, in: session, within: .seconds(60)) { [path] _ in
+            session.services.listings.list(path, in: session, within: .seconds(60), handler: recorder.handler("again"))
         }
         for name in ["second", "third"] { list(session, recorder, name) }
         list(session, recorder, "joining", joining: true)
@@ -81,7 +83,7 @@ import Testing
         let code = ZooKeeperError.Code.sessionExpired
         #expect(recorder.all.sorted() == ["again", "joining", "late", "second", "third"].map { "\($0): \(code)" })
         #expect(transport.ids.count == 1)
-        #expect(session.core.withLock { $0.listings.isEmpty })
+        #expect(session.services.listings.isIdle)
     }
 
     /// A waiter that times out relies on this to see the queue as it was before it deleted its own znode.
@@ -89,7 +91,8 @@ import Testing
         let (transport, recorder) = (RecordingTransport(), ResultRecorder())
         let session = try Session.connected(over: transport)
         let leave: @Sendable () -> Void = { [path] in
-            session.list(path, within: .seconds(60), joining: true, handler: recorder.handler("joining"))
+            session.services.listings.list(
+                path, in: session, within: .seconds(60), joining: true, handler: recorder.handler("joining"))
             session.submit(.delete(path, version: nil), deadline: .now + .seconds(60)) { _ in }
         }
         transport.beforeNextRequest.withLock { $0 = leave }
@@ -106,7 +109,7 @@ import Testing
         transport.submitError.withLock { $0 = TransportError(code: .invalidArgument, mayBeExecuted: false) }
         for name in ["first", "second"] { list(session, recorder, name) }
         #expect(recorder.all.count == 2)
-        #expect(session.core.withLock { $0.listings.isEmpty })
+        #expect(session.services.listings.isIdle)
         session.end(.closed)
     }
 
@@ -115,11 +118,11 @@ import Testing
         let session = try Session.connected(over: transport, isConnected: false)
         let last = Promise<Void>()
         for name in ["first", "second"] { list(session, recorder, name, within: .milliseconds(30)) }
-        session.list(path, within: .milliseconds(30)) { _ in last.resolve(()) }
+        session.services.listings.list(path, in: session, within: .milliseconds(30)) { _ in last.resolve(()) }
         await last.value()
         #expect(recorder.all == ["first", "second"].map { "\($0): \(ZooKeeperError.Code.requestTimedOut)" })
         #expect(transport.ids.isEmpty)
-        #expect(session.core.withLock { $0.listings.isEmpty && $0.parked.isEmpty })
+        #expect(session.services.listings.isIdle && session.core.withLock { $0.parked.isEmpty })
         session.end(.closed)
     }
 
@@ -167,7 +170,7 @@ import Testing
                             .create(path.appending(unchecked: name), data: [], mode: .ephemeral, acl: [.open]),
                             deadline: .now + .seconds(60)
                         ) { _ in }
-                        session.list(path, within: .seconds(60)) {
+                        session.services.listings.list(path, in: session, within: .seconds(60)) {
                             seen.resolve((try? $0.get())?.names.contains(name) ?? false)
                         }
                         if await seen.value() == true { found += 1 }
@@ -179,7 +182,7 @@ import Testing
             return await group.reduce(0, +)
         }
         #expect(found == tasks * rounds)
-        #expect(session.core.withLock { $0.listings.isEmpty })
+        #expect(session.services.listings.isIdle)
         transport.session.withLock { $0 = nil }
         session.end(.closed)
     }

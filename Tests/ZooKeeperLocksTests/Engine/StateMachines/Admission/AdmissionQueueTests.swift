@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 @Suite struct AdmissionQueueTests {
     /// Drives a queue whose waiters are numbers, with a limit of 16,000 bytes.

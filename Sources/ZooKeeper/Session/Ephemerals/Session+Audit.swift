@@ -17,7 +17,7 @@ extension Session {
     /// Starts an audit unless one is running, the previous one was too recent, or there is nothing to check.
     ///
     /// - Parameter ended: A promise to resolve when the audit ends, or immediately if none is running.
-    func auditIfDue(resolving ended: Promise<Void>? = nil) {
+    package func auditIfDue(resolving ended: Promise<Void>? = nil) {
         let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
             let isDue =
                 !core.audit.isRunning && !core.ephemerals.isEmpty && core.audit.nextStart.map { $0 <= .now } ?? true
@@ -43,11 +43,11 @@ extension Session {
         let freed = missing.reduce(0) { $0 + ephemeralSize(of: $1) }
         let waiters = core.withLock { core -> [Promise<Void>] in
             // A session that really is full must not keep the servers busy with audits.
-            let pause = freed >= core.admission.limit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
+            let pause = freed >= ephemeralLimit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
             defer { core.audit = AuditState(nextStart: .now + pause) }
             return core.audit.waiters
         }
-        admitQueuedCalls()
+        delegate?.sessionDidFreeRoom(self)
         for waiter in waiters { waiter.resolve(()) }
     }
 

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 @Suite struct EntryWindowTests {
     private static let timeout = Duration.seconds(12)

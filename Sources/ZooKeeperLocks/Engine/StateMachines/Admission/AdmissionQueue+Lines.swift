@@ -1,3 +1,5 @@
+import ZooKeeper
+
 /// Keeps the calls that have not been admitted in order, and chooses the next one.
 extension AdmissionQueue {
     /// A first-in, first-out list of tickets. A call that leaves is not removed, but skipped later.

@@ -1,11 +1,12 @@
 import Locking
+import ZooKeeper
 
 /// Runs work that is not urgent and is usually cancelled before it is due.
 ///
 /// All items share one timer, which fires every ``interval`` for as long as any item is left. Scheduling and cancelling
 /// an item therefore cost much less than with ``TimerThread``, and a burst of items wakes that thread only once.
 package final class DeferredWork: Sendable {
-    package struct ID: Sendable { fileprivate let key: UInt64 }
+    struct ID: Sendable { fileprivate let key: UInt64 }
 
     /// The time between two runs of the timer.
     package static let interval = Duration.milliseconds(25)
@@ -29,7 +30,7 @@ package final class DeferredWork: Sendable {
     ///
     /// - Parameter runsOnClose: Whether closing the client runs `body` early, while it can still send requests.
     @discardableResult
-    package func schedule(
+    func schedule(
         afterIntervals count: UInt64 = 1, runsOnClose: Bool = false, _ body: @escaping @Sendable () -> Void
     ) -> ID {
         let item = Item(intervals: count, runsOnClose: runsOnClose, body: body)
@@ -42,7 +43,7 @@ package final class DeferredWork: Sendable {
     }
 
     /// Cancels an item, unless it is already about to run.
-    package func cancel(_ id: ID) {
+    func cancel(_ id: ID) {
         // Release the closure outside the lock, because a deinitializer may run.
         let item = state.withLock { $0.items.remove(id.key) }
         _ = item

@@ -1,16 +1,18 @@
 import Locking
+import TestSupport
 import Testing
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 /// Tests how a session watches the parent znodes of uncontended queues for the fast path.
 @Suite struct SessionFastPathTests {
     private let path = NodePath(unchecked: "/lock")
 
     private func createAndDelete(_ number: Int32, at path: NodePath, _ session: Session) -> Bool {
-        let isFirst = session.recordCreate(sequence: number, through: number, in: path)
-        session.recordDeleteSent(sequence: number, in: path)
-        session.recordDelete(sequence: number, in: path, deadline: .now + .seconds(60))
+        let isFirst = session.services.fastPaths.recordCreate(sequence: number, through: number, in: path)
+        session.services.fastPaths.recordDeleteSent(sequence: number, in: path)
+        session.services.fastPaths.recordDelete(sequence: number, in: path, of: session, deadline: .now + .seconds(60))
         return isFirst
     }
 
@@ -19,7 +21,7 @@ import Testing
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<20 {
             let (expectsEmpty, isFirst) = (
-                session.expectsEmptyQueue(at: path), createAndDelete(number, at: path, session)
+                session.services.fastPaths.expectsEmptyQueue(at: path), createAndDelete(number, at: path, session)
             )
             #expect(expectsEmpty == (number > 8) && isFirst == (number > 8), "\(number)")
             guard number == 7 else { continue }
@@ -30,7 +32,7 @@ import Testing
         #expect(transport.watches.count == 1)
         // The parent is deleted. A write to it would have the same effect.
         session.fired(transport.watches[0].watch, .deleted)
-        #expect(!session.expectsEmptyQueue(at: path))
+        #expect(!session.services.fastPaths.expectsEmptyQueue(at: path))
         #expect(!createAndDelete(20, at: path, session))
         session.end(.closed)
     }
@@ -42,9 +44,9 @@ import Testing
             _ = createAndDelete(number, at: path, session)
             if number == 7 { session.complete(transport.watches[0].id, .success(.data([], Stat()))) }
         }
-        #expect(session.expectsEmptyQueue(at: path))
+        #expect(session.services.fastPaths.expectsEmptyQueue(at: path))
         session.connectionChanged(.disconnected)
-        #expect(!session.expectsEmptyQueue(at: path))
+        #expect(!session.services.fastPaths.expectsEmptyQueue(at: path))
         session.connectionChanged(.connected(sessionID: 1, timeout: Session.testTimeout, server: nil))
         #expect(!createAndDelete(10, at: path, session))
         for number in Int32(11)..<30 { _ = createAndDelete(number, at: path, session) }
@@ -53,7 +55,7 @@ import Testing
         session.complete(transport.watches[1].id, .success(.data([], Stat())))
         session.fired(transport.watches[0].watch, .deleted)
         _ = createAndDelete(30, at: path, session)
-        #expect(!session.expectsEmptyQueue(at: path))
+        #expect(!session.services.fastPaths.expectsEmptyQueue(at: path))
         session.end(.closed)
     }
 
@@ -61,7 +63,7 @@ import Testing
         let transport = RecordingTransport()
         let session = try Session.connected(over: transport)
         for number in Int32(0)..<40 {
-            #expect(!session.expectsEmptyQueue(at: path))
+            #expect(!session.services.fastPaths.expectsEmptyQueue(at: path))
             #expect(!createAndDelete(number, at: path, session))
             for watch in transport.watches.suffix(1) where number % 8 == 7 {
                 session.complete(watch.id, .failure(TransportError(code: .notAuthorized, mayBeExecuted: false)))
@@ -102,18 +104,18 @@ import Testing
             _ = createAndDelete(number, at: path, session)
             if number == 7 { try completeLastWatch(transport, session) }
         }
-        #expect(session.expectsEmptyQueue(atAll: [path]))
+        #expect(session.services.fastPaths.expectsEmptyQueue(atAll: [path]))
         _ = createAndDelete(10, at: path, session)
-        #expect(!session.expectsEmptyQueue(atAll: [path, other]))
+        #expect(!session.services.fastPaths.expectsEmptyQueue(atAll: [path, other]))
         // Another contender joined and left, taking number 11. That would have doubled the required streak if `other`
         // had not prevented use of the fast path.
         for number in Int32(12)...20 { _ = createAndDelete(number, at: path, session) }
-        #expect(session.expectsEmptyQueue(at: path))
+        #expect(session.services.fastPaths.expectsEmptyQueue(at: path))
         for number in Int32(0)..<10 {
             _ = createAndDelete(number, at: other, session)
             if number == 7 { try completeLastWatch(transport, session) }
         }
-        #expect(session.expectsEmptyQueue(atAll: [path, other]))
+        #expect(session.services.fastPaths.expectsEmptyQueue(atAll: [path, other]))
         session.end(.closed)
     }
 

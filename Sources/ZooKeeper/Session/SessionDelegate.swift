@@ -1,0 +1,65 @@
+import Locking
+
+/// The lock engine's state for one session. This protocol is all that the session knows about it.
+package protocol SessionDelegate: AnyObject, Sendable {
+    // MARK: Called with the session's mutex held
+
+    /// The room that lock calls have reserved for their ephemeral znodes.
+    var reservedBytes: Int { get }
+    /// The number of lock calls that are waiting in the client.
+    var queuedCallCount: Int { get }
+    /// What a shutdown waits for in addition to grants: holders that have lost their lease but have not stopped yet,
+    /// and bulk deletions of znodes.
+    var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { get }
+
+    /// Takes room for znodes that the session is about to count itself, first from a reservation.
+    ///
+    /// - Returns: The number of bytes taken from that reservation, or `nil` if there is not enough room.
+    func draw(_ bytes: Int, from reservation: UInt64, countedBytes: Int) -> Int?
+    /// Returns the bytes that were drawn for a request that has failed.
+    func refund(_ bytes: Int, to reservation: UInt64)
+
+    // MARK: Called without that mutex
+
+    func sessionDidFreeRoom(_ session: Session)
+    /// Called before the observers are notified.
+    func sessionDidDisconnect(_ session: Session)
+    /// Called before the observers are notified.
+    func session(_ session: Session, willShutDown stage: ShutdownStage)
+    /// Called when the client is closed, while the session can still send requests.
+    func sessionWillClose()
+    /// Called after the observers have been notified.
+    func sessionDidEnd(_ session: Session)
+}
+
+extension Session {
+    /// What the delegate needs in order to decide whether the session can take another lock call.
+    ///
+    /// `countedBytes` is the size of the ephemeral paths that no reservation covers.
+    package typealias Capacity = (
+        countedBytes: Int, writeLatency: Duration?, timeout: Duration, connectionStatus: ConnectionStatus,
+        shutdownStage: ShutdownStage?
+    )
+
+    var delegate: (any SessionDelegate)? { core.withLock { $0.delegate } }
+
+    /// Returns the delegate, and creates it with `make` on first use. `make` runs under the session's mutex.
+    package func delegate(orCreate make: (_ ephemeralLimit: Int) -> any SessionDelegate) -> any SessionDelegate {
+        core.withLock { core in
+            if let delegate = core.delegate { return delegate }
+            let delegate = make(ephemeralLimit)
+            core.delegate = delegate
+            return delegate
+        }
+    }
+
+    /// Runs `body` under the session's mutex, so it must not call the session.
+    ///
+    /// Lock calls and direct requests share one limit. The delegate therefore reserves room only here, where no
+    /// request can take the same room.
+    package func withCapacity<R: Sendable>(_ body: (Capacity) -> R) -> R {
+        core.withLock {
+            body(($0.ephemerals.bytes, $0.writeLatency, $0.timeout, $0.connectionStatus, $0.shutdown?.stage))
+        }
+    }
+}

@@ -1,0 +1,69 @@
+import Locking
+package import ZooKeeper
+
+/// The lock engine's state for one session, which all of its contenders share.
+///
+/// The session owns this object, so the services receive the session as an argument and do not retain it.
+final class SessionServices: Sendable {
+    let admission: AdmissionDriver
+    /// Up to four requests are in flight before writes are grouped. A few concurrent locks therefore never wait for
+    /// each other, and the client can prepare one transaction while the servers execute another.
+    let writes = GroupCommitDriver(window: 4)
+    let listings = SharedListings()
+    let verifications = SharedVerifications()
+    let fastPaths = FastPaths()
+    let localHandoff = LocalHandoff()
+    let keys = KeyPaths()
+    let deferredWork = DeferredWork()
+    let lateCreates = LateCreatesDriver()
+    let orphans = OrphanedNodes()
+    /// Each session has its own seed, so that copies of one process image do not produce the same names.
+    let uuids = Locked(RandomUUID.Series())
+    fileprivate let unfinished = Locked((stoppingHolders: 0, cleanups: 0))
+
+    fileprivate init(ephemeralLimit: Int) { admission = AdmissionDriver(limit: ephemeralLimit) }
+}
+
+extension SessionServices: SessionDelegate {
+    var reservedBytes: Int { admission.reservedBytes }
+    var queuedCallCount: Int { admission.queuedCallCount }
+    var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { unfinished.withLock { $0 } }
+
+    func draw(_ bytes: Int, from reservation: UInt64, countedBytes: Int) -> Int? {
+        admission.draw(bytes, from: reservation, countedBytes: countedBytes)
+    }
+
+    func refund(_ bytes: Int, to reservation: UInt64) { admission.refund(bytes, to: reservation) }
+    func sessionDidFreeRoom(_ session: Session) { admission.admitQueuedCalls(in: session) }
+    func sessionDidDisconnect(_ session: Session) { fastPaths.disconnected(in: session) }
+    func session(_ session: Session, willShutDown stage: ShutdownStage) { admission.shutDown(stage, in: session) }
+    func sessionWillClose() { deferredWork.runBeforeClose() }
+
+    func sessionDidEnd(_ session: Session) {
+        orphans.sessionEnded()
+        admission.sessionEnded(session)
+    }
+}
+
+extension Session {
+    var services: SessionServices {
+        unsafeDowncast(delegate { SessionServices(ephemeralLimit: $0) }, to: SessionServices.self)
+    }
+
+    /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
+    package func beginCleanup() { services.unfinished.withLock { $0.cleanups += 1 } }
+    package func endCleanup() { services.unfinished.withLock { $0.cleanups -= 1 } }
+
+    /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
+    /// other clients for as long as the session is alive.
+    ///
+    /// - Returns: A function to call exactly once, when the holder has stopped.
+    func delayShutdownForStoppingHolder() -> @Sendable () -> Void {
+        services.unfinished.withLock { $0.stoppingHolders += 1 }
+        let (observer, _) = observe(delaysShutdown: true) { _ in }
+        return { [self] in
+            services.unfinished.withLock { $0.stoppingHolders -= 1 }
+            removeObserver(observer)
+        }
+    }
+}
