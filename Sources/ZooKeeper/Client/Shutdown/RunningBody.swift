@@ -20,7 +20,7 @@ package final class RunningBody: Sendable {
         package let taskDistance: Int
     }
 
-    private struct Nesting: Sendable {
+    private struct Ancestry: Sendable {
         var innermost: RunningBody
         /// The bodies that enclose `innermost`, as seen from the task that started it.
         var outer: [Enclosing]
@@ -32,14 +32,14 @@ package final class RunningBody: Sendable {
         var task: Task<Void, any Error>?
         /// The body's task, from when it begins until it ends.
         var identity: TaskIdentity?
-        /// Where the body's task stores its binding of `nesting`; `nil` until the task begins.
+        /// Where the body's task stores its binding of `ancestry`; `nil` until the task begins.
         var binding: TaskLocalBinding?
         var isCancelled = false
         /// Created when a task first waits for the end of the body.
         var ended: Promise<Void>?
     }
 
-    @TaskLocal private static var nesting: Nesting?
+    @TaskLocal private static var ancestry: Ancestry?
 
     /// Whether the body was started from another body after its client's shutdown had begun.
     package let beganDuringShutdown: Bool
@@ -48,19 +48,19 @@ package final class RunningBody: Sendable {
 
     /// - Parameter holder: The resource that the body holds. Only the recipes module interprets this value.
     package init(holding holder: any AnyObject & Sendable, through client: ZooKeeperClient) {
-        beganDuringShutdown = Self.nesting != nil && client.isShuttingDown
+        beganDuringShutdown = Self.ancestry != nil && client.isShuttingDown
         cancellations = client.bodyCancellations
         state = Locked(State(holder: holder))
     }
 
     /// The running bodies that enclose the current task, innermost last.
     package static var enclosing: [Enclosing] {
-        guard let nesting else { return [] }
-        let (isOwnTask, sharesBinding) = nesting.innermost.state.withLock {
-            ($0.identity?.isCurrent ?? false, $0.holder != nil && $0.binding == $nesting.binding)
+        guard let ancestry else { return [] }
+        let (isOwnTask, sharesBinding) = ancestry.innermost.state.withLock {
+            ($0.identity?.isCurrent ?? false, $0.holder != nil && $0.binding == $ancestry.binding)
         }
         let isAwaited = isOwnTask || sharesBinding && TaskLocalBinding.identifiesTaskTree
-        return (nesting.outer + [Enclosing(body: nesting.innermost, awaitsCurrentTask: true, taskDistance: 0)])
+        return (ancestry.outer + [Enclosing(body: ancestry.innermost, awaitsCurrentTask: true, taskDistance: 0)])
             .filter { $0.body.holder != nil }
             .map {
                 Enclosing(
@@ -76,7 +76,7 @@ package final class RunningBody: Sendable {
 
     /// Creates the body's task with `makeTask`. The task must call ``begin()`` first and ``end()`` last.
     package func start(_ makeTask: () -> Task<Void, any Error>) -> Task<Void, any Error> {
-        let task = Self.$nesting.withValue(Nesting(innermost: self, outer: Self.enclosing), operation: makeTask)
+        let task = Self.$ancestry.withValue(Ancestry(innermost: self, outer: Self.enclosing), operation: makeTask)
         let isCancelled = state.withLock { state in
             if state.holder != nil { state.task = task }
             return state.isCancelled
@@ -86,7 +86,7 @@ package final class RunningBody: Sendable {
     }
 
     package func begin() {
-        let (identity, binding) = (TaskIdentity.current, Self.$nesting.binding)
+        let (identity, binding) = (TaskIdentity.current, Self.$ancestry.binding)
         state.withLock { ($0.identity, $0.binding) = (identity, binding) }
     }
 

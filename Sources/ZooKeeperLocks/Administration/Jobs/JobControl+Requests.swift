@@ -52,7 +52,7 @@ extension JobControl {
         async throws(ZooKeeperError) -> JobRun?
     {
         let (scheduled, owner) = (scheduledTime?.milliseconds, try owner(user, operation: "run"))
-        guard EnclosingLeases(of: client).heldByCurrentTask.leases(on: path).isEmpty else {
+        guard Nesting(of: client).heldByCurrentTask.leases(on: path).isEmpty else {
             throw error(.invalidArgument, "run", "the job's own body would wait for itself; use requestRun instead")
         }
         var number = try await submit(scheduled, owner: owner, isDetached: false)

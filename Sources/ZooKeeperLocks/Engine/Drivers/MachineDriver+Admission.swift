@@ -59,21 +59,3 @@ extension MachineDriver {
         withCore(\.reservation).flatMap { $0.admission.delay(of: $0.ticket, in: $0.session) }
     }
 }
-
-extension AdmissionDemand.Caller {
-    /// Describes a call for `paths` from a task that runs in `bodies`.
-    init(for paths: @autoclosure () -> [NodePath], on client: ZooKeeperClient, in bodies: [RunningBody.Enclosing]) {
-        self.init()
-        var counted: [ObjectIdentifier] = []
-        for enclosing in bodies where enclosing.body.belongs(to: client) {
-            depth += 1
-            guard let lease = enclosing.body.lease, !lease.isLockReleased else { continue }
-            let driver = lease.contender.driver
-            if enclosing.awaitsCurrentTask, !Set(paths()).isDisjoint(with: driver.paths) { holdsRequestedLock = true }
-            // Another task's body can still release its lock, and the scopes of a reentrant lock share one contender.
-            guard enclosing.taskDistance == 0, !counted.contains(ObjectIdentifier(driver)) else { continue }
-            counted.append(ObjectIdentifier(driver))
-            heldBytes += driver.reservedBytes
-        }
-    }
-}

@@ -32,7 +32,7 @@ final class ClaimAdmission: AdmissionWaiter {
         }
         var demand = AdmissionDemand(
             path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), waits: true,
-            caller: .init(for: [], on: recipe.client, in: bodies))
+            caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
         demand.outlastsTicket = true
         let admission = session.services.admission.requestAdmission(demand, for: self, in: session)
         ticket.resolve(admission.ticket)

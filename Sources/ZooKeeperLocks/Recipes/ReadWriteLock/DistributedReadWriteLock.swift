@@ -182,7 +182,7 @@ public struct DistributedReadWriteLock: Sendable {
 
         /// The innermost lease on either side of this lock whose body contains or started the current task.
         private var enclosingLease: Lease? {
-            EnclosingLeases(of: queue.client).leases(on: queue.path).last {
+            Nesting(of: queue.client).leases(on: queue.path).last {
                 $0.claim == .read || $0.claim == .write
             }
         }

@@ -18,7 +18,7 @@ extension RunOnce {
     ) async throws(LockError) -> WaitOutcome {
         // The lock is requested in a child task, which cannot detect that the caller is the holder.
         if timeout == nil, !Task.isCancelled {
-            try WaitPlan.checkForSelfDeadlock(lock.queue, holding: EnclosingLeases(of: client))
+            try WaitPlan.checkForSelfDeadlock(lock.queue, holding: Nesting(of: client))
         }
         let role = await withTaskGroup(of: WaitEvent.self) { group -> Result<WaitOutcome, LockError> in
             group.addTask {

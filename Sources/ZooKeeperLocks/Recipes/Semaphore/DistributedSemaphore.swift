@@ -118,7 +118,7 @@ public struct DistributedSemaphore: Sendable {
         // A wait with a timeout cannot block indefinitely, so it skips the deadlock check.
         if timeout == nil,
             let held = scope?.heldPermits
-                ?? HeldPermits(of: EnclosingLeases(of: client).heldByCurrentTask.leases(on: path))
+                ?? HeldPermits(of: Nesting(of: client).heldByCurrentTask.leases(on: path))
         {
             var policy = queue.policy
             policy.held = held

@@ -7,7 +7,7 @@ struct WaitPlan: Sendable {
         /// The caller's service is shutting down, so the call takes the lock only if it is free.
         case shutdown
         /// A body that awaits the caller holds the lock, which explains a timeout.
-        case ownLease(EnclosingLeases.Conflict)
+        case ownLease(Nesting.Conflict)
         /// The body that started the calling task holds the lock. The timer logs a warning if the wait is long.
         case parentBodyLease(TimerThread.ID)
     }
@@ -37,7 +37,8 @@ struct WaitPlan: Sendable {
         try lockQueue.validate(timeout: timeout)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
-        caller = AdmissionDemand.Caller(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
+        let held = Nesting(of: lockQueue.client, in: bodies)
+        caller = held.caller(requesting: paths ?? [lockQueue.path])
         // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
             bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown
@@ -57,7 +58,6 @@ struct WaitPlan: Sendable {
         }
         guard !bodies.isEmpty || HeldByEnclosingProcess.isSet, !Task.isCancelled else { return }
         exemptionExpiry = ExemptionExpiry(exemption, on: lockQueue.client)
-        let held = EnclosingLeases(of: lockQueue.client, in: bodies)
         let requested = paths ?? [lockQueue.path]
         if timeout != nil {
             obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map { .ownLease($0) }
@@ -75,7 +75,7 @@ struct WaitPlan: Sendable {
         guard paths != nil || lockQueue.configuration.turns == nil else { return }
         nested = NestedWait(
             for: requested, on: lockQueue.client,
-            holding: HeldByEnclosingProcess.nodes + EnclosingLeases.nodesAwaitingCurrentTask(in: bodies))
+            holding: HeldByEnclosingProcess.nodes + Nesting.nodesAwaitingCurrentTask(in: bodies))
     }
 
     /// Must be called when the wait has ended.
@@ -105,7 +105,7 @@ struct WaitPlan: Sendable {
     /// That is certain only in a body's own task. While any other task waits, the body can still cancel that task or
     /// release the lock.
     static func checkForSelfDeadlock(
-        _ lockQueue: LockQueue, paths: [NodePath]? = nil, holding held: EnclosingLeases
+        _ lockQueue: LockQueue, paths: [NodePath]? = nil, holding held: Nesting
     ) throws(LockError) {
         guard let conflict = held.heldByCurrentTask.conflict(with: lockQueue.policy, on: paths ?? [lockQueue.path])
         else { return }
@@ -113,7 +113,7 @@ struct WaitPlan: Sendable {
     }
 
     private static func deadlock(
-        _ conflict: EnclosingLeases.Conflict, _ lockQueue: LockQueue, isMultiLock: Bool
+        _ conflict: Nesting.Conflict, _ lockQueue: LockQueue, isMultiLock: Bool
     ) -> LockError {
         let (held, remedy) =
             if case .permits = lockQueue.policy.claim {
@@ -130,7 +130,7 @@ struct WaitPlan: Sendable {
     }
 }
 
-extension EnclosingLeases.Conflict {
+extension Nesting.Conflict {
     fileprivate var origin: String { "\(lease.origin.file):\(lease.origin.line)" }
 
     fileprivate func warn(_ message: String) {

@@ -1,7 +1,9 @@
 import ZooKeeper
 
-/// The leases, on one client, of the bodies that the current task runs in or was started from.
-struct EnclosingLeases {
+/// What the current task holds on one client, and how deeply it is nested.
+///
+/// It describes the bodies that the task runs in or was started from, which ``RunningBody`` records.
+struct Nesting {
     /// A lease that a request would have to wait for.
     struct Conflict: Sendable {
         var path: NodePath
@@ -9,20 +11,37 @@ struct EnclosingLeases {
     }
 
     /// The leases that have not been released, innermost last. A lost lease counts, since its znode may still exist.
-    private var entries: [(lease: Lease, enclosing: RunningBody.Enclosing)]
+    private var entries: [(lease: Lease, enclosing: RunningBody.Enclosing)] = []
+    /// The number of enclosing bodies, including those of batches.
+    private var depth = 0
 
     init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
-        entries = bodies.compactMap { enclosing in
-            guard enclosing.body.belongs(to: client), let lease = enclosing.body.lease, !lease.isLockReleased else {
-                return nil
-            }
-            return (lease, enclosing)
+        for enclosing in bodies where enclosing.body.belongs(to: client) {
+            depth += 1
+            if let lease = enclosing.body.lease, !lease.isLockReleased { entries.append((lease, enclosing)) }
         }
+    }
+
+    /// Describes a call for `paths` to the admission queue.
+    func caller(requesting paths: @autoclosure () -> [NodePath]) -> AdmissionDemand.Caller {
+        var (caller, counted) = (AdmissionDemand.Caller(), [ObjectIdentifier]())
+        caller.depth = depth
+        for (lease, enclosing) in entries {
+            let driver = lease.contender.driver
+            if enclosing.awaitsCurrentTask, !Set(paths()).isDisjoint(with: driver.paths) {
+                caller.holdsRequestedLock = true
+            }
+            // Another task's body can still release its lock, and the scopes of a reentrant lock share one contender.
+            guard enclosing.taskDistance == 0, !counted.contains(ObjectIdentifier(driver)) else { continue }
+            counted.append(ObjectIdentifier(driver))
+            caller.heldBytes += driver.reservedBytes
+        }
+        return caller
     }
 
     /// The leases whose bodies cannot end before the current task does. Lost leases are excluded, because the loss
     /// cancels the current task and so ends any wait.
-    var awaitingCurrentTask: EnclosingLeases {
+    var awaitingCurrentTask: Nesting {
         var result = self
         result.entries = entries.filter { $0.enclosing.awaitsCurrentTask && $0.lease.currentLoss() == nil }
         return result
@@ -30,7 +49,7 @@ struct EnclosingLeases {
 
     /// The leases whose bodies are suspended in the current call, and so can neither cancel it nor release the lease.
     /// Lost leases are excluded.
-    var heldByCurrentTask: EnclosingLeases {
+    var heldByCurrentTask: Nesting {
         var result = awaitingCurrentTask
         result.entries.removeAll { $0.enclosing.taskDistance > 0 }
         return result
