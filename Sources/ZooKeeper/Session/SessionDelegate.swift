@@ -12,12 +12,11 @@ package protocol SessionDelegate: AnyObject, Sendable {
     /// and bulk deletions of znodes.
     var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { get }
 
-    /// Takes room for znodes that the session is about to count itself, first from a reservation.
+    /// Takes room for znodes that the session is about to count itself, first from a reservation. A negative
+    /// number returns what was drawn for a request that has failed.
     ///
     /// - Returns: The number of bytes taken from that reservation, or `nil` if there is not enough room.
     func draw(_ bytes: Int, from reservation: UInt64, countedBytes: Int) -> Int?
-    /// Returns the bytes that were drawn for a request that has failed.
-    func refund(_ bytes: Int, to reservation: UInt64)
 
     // MARK: Called without that mutex
 
@@ -33,14 +32,6 @@ package protocol SessionDelegate: AnyObject, Sendable {
 }
 
 extension Session {
-    /// What the delegate needs in order to decide whether the session can take another lock call.
-    ///
-    /// `countedBytes` is the size of the ephemeral paths that no reservation covers.
-    package typealias Capacity = (
-        countedBytes: Int, writeLatency: Duration?, timeout: Duration, connectionStatus: ConnectionStatus,
-        shutdownStage: ShutdownStage?
-    )
-
     var delegate: (any SessionDelegate)? { core.withLock { $0.delegate } }
 
     /// Returns the delegate, and creates it with `make` on first use. `make` runs under the session's mutex.
@@ -53,13 +44,18 @@ extension Session {
         }
     }
 
-    /// Runs `body` under the session's mutex, so it must not call the session.
+    /// Runs `body` under the session's mutex, unless the session has ended. It must not call the session.
     ///
     /// Lock calls and direct requests share one limit. The delegate therefore reserves room only here, where no
     /// request can take the same room.
-    package func withCapacity<R: Sendable>(_ body: (Capacity) -> R) -> R {
-        core.withLock {
-            body(($0.ephemerals.bytes, $0.writeLatency, $0.timeout, $0.connectionStatus, $0.shutdown?.stage))
+    ///
+    /// - Parameter body: Receives the sizes of the ephemeral paths that no reservation covers and of the watches in use.
+    package func withCapacity(
+        _ body: (_ countedBytes: Int, _ watchedBytes: Int, _ writeLatency: Duration?, _ timeout: Duration) -> Void
+    ) {
+        core.withLock { core in
+            if case .ended = core.connectionStatus { return }
+            body(core.ephemerals.bytes, core.watches.bytesInUse, core.writeLatency, core.timeout)
         }
     }
 }

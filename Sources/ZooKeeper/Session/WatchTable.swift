@@ -27,9 +27,8 @@ struct WatchTable {
     static let essentialReserve = byteBudget / 8
 
     private var entries = SlotArray<Entry>()
-    /// Whether a watch may have lost its last subscriber since the last search for unused watches found none. Without
-    /// this, a full table would be searched for every watch that it rejects.
-    private var mayHaveUnused = false
+    /// The size of the watches that are set but have no subscribers.
+    private var unusedBytes = 0
     /// Maps the hash of each entry's `target` to the entry's key. If two hashes collide, only one of the entries is
     /// indexed here and can be shared.
     private var keys: [Int: UInt64] = [:]
@@ -53,11 +52,7 @@ struct WatchTable {
     var count: Int { entries.count }
 
     /// The part of ``bytes`` that cannot be freed by dropping unused watches.
-    var bytesInUse: Int {
-        var bytes = bytes
-        if mayHaveUnused { entries.forEach { if $1.isUnused { bytes -= size(of: $1.target) } } }
-        return bytes
-    }
+    var bytesInUse: Int { bytes - unusedBytes }
 
     /// The number of subscribers that have a handler to call.
     var subscribers: Int {
@@ -102,7 +97,7 @@ struct WatchTable {
         let known = keys[hash]
         var progress: Progress?
         if let known {
-            entries.change(known) { entry in
+            change(known) { [connection] entry in
                 guard entry.target == target else { return }
                 let isSet = entry.isSet && entry.connection == connection
                 progress =
@@ -131,7 +126,7 @@ struct WatchTable {
     @discardableResult
     mutating func recordResponse(_ id: WatchID, failure: ZooKeeperError.Code?) -> [ResponseHandler] {
         let following = followers.isEmpty ? [] : followers.removeValue(forKey: id.key) ?? []
-        entries.change(id.key) { entry in
+        change(id.key) { [connection] entry in
             let isWatchSet = failure == nil || (failure == .noNode && entry.target.list == .exists)
             var isKnown = entry.recordResponse(id.subscriber, isWatchSet: isWatchSet)
             if entry.recordResponse(following, isWatchSet: isWatchSet) { isKnown = true }
@@ -150,7 +145,7 @@ struct WatchTable {
     mutating func withdraw(_ id: WatchID) -> [ResponseHandler] {
         var hasOtherRequest = false
         let following = followers[id.key] ?? []
-        entries.change(id.key) { entry in
+        change(id.key) { entry in
             entry.change(id.subscriber) { $0 = nil }
             // Followers also count as awaiting a response, so any excess is a subscriber with its own pending request.
             hasOtherRequest = entry.subscribers.count(where: \.isAwaitingResponse) > following.count
@@ -164,30 +159,28 @@ struct WatchTable {
 
     /// Removes a subscriber. The watch may remain registered in the C client.
     mutating func unsubscribe(_ id: WatchID) {
-        entries.change(id.key) { entry in
+        change(id.key) { entry in
             entry.change(id.subscriber) { subscriber in
                 if subscriber?.isAwaitingResponse == true { subscriber?.handler = nil } else { subscriber = nil }
             }
-            if entry.isUnused { mayHaveUnused = true }
         }
     }
 
     /// Returns up to `limit` watches that are set but have no subscribers.
-    mutating func unused(atMost limit: Int) -> [RegisteredWatch] {
-        guard mayHaveUnused else { return [] }
+    func unused(atMost limit: Int) -> [RegisteredWatch] {
+        guard unusedBytes > 0 else { return [] }
         var unused: [RegisteredWatch] = []
         entries.forEach { key, entry in
             guard unused.count < limit, entry.isUnused else { return }
             unused.append(RegisteredWatch(id: WatchID(key: key), path: entry.target.path, list: entry.target.list))
         }
-        mayHaveUnused = !unused.isEmpty
         return unused
     }
 
     /// Removes watches that are no longer registered in the C client.
     mutating func remove(_ watches: [RegisteredWatch]) {
         for watch in watches {
-            entries.change(watch.id.key) { $0.isSet = false }
+            change(watch.id.key) { $0.isSet = false }
             removeIfUnused(watch.id.key)
         }
     }
@@ -210,7 +203,7 @@ struct WatchTable {
     /// - Returns: The name for ``Session/WatchNotification`` and the handlers, or `nil` if there is no such watch.
     mutating func fired(_ id: WatchID) -> (name: String, first: Handler?, others: [Handler])? {
         var result: (name: String, first: Handler?, others: [Handler])?
-        entries.change(id.key) { entry in
+        change(id.key) { entry in
             entry.isSet = false
             result = (entry.target.list == .children ? "" : entry.target.name, nil, [])
             if entry.first?.isAwaitingResponse == false { result?.first = entry.first.take()?.handler }
@@ -228,16 +221,23 @@ struct WatchTable {
 
     mutating func removeAll() -> [Handler] {
         (keys, followers) = ([:], [:])
-        bytes = 0
+        (bytes, unusedBytes) = (0, 0)
         return entries.removeAll().flatMap { $0.subscribers.compactMap(\.handler) }
+    }
+
+    private mutating func change(_ key: UInt64, _ body: (inout Entry) -> Void) {
+        var changed: (target: Target, isUnused: Bool)?
+        entries.change(key) { entry in
+            let wasUnused = entry.isUnused
+            body(&entry)
+            if entry.isUnused != wasUnused { changed = (entry.target, !wasUnused) }
+        }
+        if let changed { unusedBytes += changed.isUnused ? size(of: changed.target) : -size(of: changed.target) }
     }
 
     private mutating func removeIfUnused(_ key: UInt64) {
         var isUnused = false
-        entries.change(key) { entry in
-            isUnused = !entry.isSet && !entry.isAwaitingResponse
-            if entry.isUnused { mayHaveUnused = true }
-        }
+        entries.change(key) { isUnused = !$0.isSet && !$0.isAwaitingResponse }
         guard isUnused, let entry = entries.remove(key) else { return }
         if keys[entry.hash] == key { keys[entry.hash] = nil }
         bytes -= size(of: entry.target)

@@ -106,12 +106,3 @@ extension SessionKeeper {
         }
     }
 }
-
-extension RequestResult {
-    var isResponse: Bool {
-        switch self {
-        case .success: true
-        case .failure(let failure): failure.code.isServerResponse
-        }
-    }
-}

@@ -8,16 +8,15 @@ extension Session {
     struct AuditState {
         fileprivate var isRunning = false
         fileprivate var nextStart: Uptime?
-        /// Each promise is resolved when the running audit ends.
-        fileprivate var waiters: [Promise<Void>] = []
+        fileprivate var waiters: [@Sendable () -> Void] = []
     }
 
     private static var maximumConcurrentAuditReads: Int { 32 }
 
     /// Starts an audit unless one is running, the previous one was too recent, or there is nothing to check.
     ///
-    /// - Parameter ended: A promise to resolve when the audit ends, or immediately if none is running.
-    package func auditIfDue(resolving ended: Promise<Void>? = nil) {
+    /// - Parameter ended: Called when the audit ends, or immediately if none is running.
+    package func auditIfDue(then ended: (@Sendable () -> Void)? = nil) {
         let (isRunning, snapshot) = core.withLock { core -> (Bool, EphemeralLedger.Snapshot?) in
             let isDue =
                 !core.audit.isRunning && !core.ephemerals.isEmpty && core.audit.nextStart.map { $0 <= .now } ?? true
@@ -26,29 +25,30 @@ extension Session {
             return (core.audit.isRunning, isDue ? core.ephemerals.snapshot : nil)
         }
         if let snapshot { Task.detached { await self.audit(snapshot) } }
-        if !isRunning { ended?.resolve(()) }
+        if !isRunning { ended?() }
     }
 
     private func audit(_ snapshot: EphemeralLedger.Snapshot) async {
         let start = Uptime.now
-        var missing: [NodePath] = []
+        var freed = 0
         // After a write has completed, every earlier write has too, unless a stalled server forwards it late.
-        if await perform(.commit([.check(.root, version: nil)]), deadline: .now + timeout).isServerResponse {
-            missing = await notOwned(snapshot.paths)
-            core.withLock { [missing] core in
+        if await perform(.commit([.check(.root, version: nil)]), deadline: .now + timeout).isResponse {
+            let missing = await notOwned(snapshot.paths)
+            freed = core.withLock { core in
+                let before = core.ephemerals.bytes
                 for path in missing { core.ephemerals.recordMissing(path, since: snapshot) }
+                return before - core.ephemerals.bytes
             }
             for prefix in snapshot.unnamed.keys { await findSequentialNodes(withPrefix: prefix, snapshot) }
         }
-        let freed = missing.reduce(0) { $0 + ephemeralSize(of: $1) }
-        let waiters = core.withLock { core -> [Promise<Void>] in
+        let waiters = core.withLock { core -> [@Sendable () -> Void] in
             // A session that really is full must not keep the servers busy with audits.
             let pause = freed >= ephemeralLimit / 16 ? .zero : max(.seconds(1), (.now - start) * 2)
             defer { core.audit = AuditState(nextStart: .now + pause) }
             return core.audit.waiters
         }
         delegate?.sessionDidFreeRoom(self)
-        for waiter in waiters { waiter.resolve(()) }
+        for waiter in waiters { waiter() }
     }
 
     private func findSequentialNodes(withPrefix prefix: NodePath, _ snapshot: EphemeralLedger.Snapshot) async {
@@ -70,27 +70,18 @@ extension Session {
         var result: [NodePath] = []
         for first in stride(from: 0, to: paths.count, by: Self.maximumConcurrentAuditReads) {
             guard connectionStatus == .connected else { break }
-            await withTaskGroup(of: NodePath?.self) { group in
-                for path in paths[first...].prefix(Self.maximumConcurrentAuditReads) {
-                    group.addTask { await self.mayOwn(path) ? nil : path }
+            let reads = paths[first...].prefix(Self.maximumConcurrentAuditReads).map { ($0, Promise<RequestResult>()) }
+            for (path, read) in reads {
+                submit(.exists(path, watch: nil), deadline: .now + timeout) { read.resolve($0) }
+            }
+            for (path, read) in reads {
+                switch await read.value() {
+                case .success(.stat(let stat)) where stat.ephemeralOwner != id: result.append(path)
+                case .failure(let failure) where failure.code == .noNode: result.append(path)
+                default: break
                 }
-                for await case let path? in group { result.append(path) }
             }
         }
         return result
-    }
-
-    private func mayOwn(_ path: NodePath) async -> Bool {
-        switch await perform(.exists(path, watch: nil), deadline: .now + timeout) {
-        case .success(.stat(let stat)): stat.ephemeralOwner == id
-        case .failure(let failure): failure.code != .noNode
-        case .success: true
-        }
-    }
-}
-
-extension RequestResult {
-    fileprivate var isServerResponse: Bool {
-        if case .failure(let failure) = self { failure.code.isServerResponse } else { true }
     }
 }

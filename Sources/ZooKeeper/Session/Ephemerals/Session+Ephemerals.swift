@@ -27,9 +27,9 @@ extension Session {
         handler: @escaping @Sendable (RequestResult) -> Void
     ) {
         switch beginChange(request, ticket: ticket) {
-        case .success(let change):
-            submit(request, deadline: deadline) { [self] result in
-                completeChange(change, result)
+        case .success(let complete):
+            submit(request, deadline: deadline) { result in
+                complete(result)
                 handler(result)
             }
         case .failure(let failure):
@@ -44,16 +44,16 @@ extension Session {
         var attempt = beginChange(request, ticket: nil)
         if case .failure = attempt {
             let audited = Promise<Void>()
-            auditIfDue(resolving: audited)
+            auditIfDue { audited.resolve(()) }
             let timer = TimerThread.shared.schedule(at: deadline) { audited.resolve(()) }
             defer { TimerThread.shared.cancel(timer) }
             guard await audited.valueUnlessCancelled() != nil else { return .failure(RequestFailure(.cancelled)) }
             attempt = beginChange(request, ticket: nil)
         }
         switch attempt {
-        case .success(let change):
+        case .success(let complete):
             let result = await perform(request, deadline: deadline)
-            completeChange(change, result)
+            complete(result)
             return result
         case .failure(let failure): return .failure(failure)
         }
@@ -66,54 +66,38 @@ extension Session {
         core.withLock { isNameKnown ? $0.ephemerals.record(path) : $0.ephemerals.recordUnnamed(withPrefix: path) }
     }
 
-    private struct CountedRequest: Sendable {
-        var change: EphemeralLedger.Change
-        var ticket: UInt64?
-        /// The room that was taken from the ticket's reservation.
-        var drawnBytes = 0
-    }
+    private typealias Completion = @Sendable (RequestResult) -> Void
 
-    /// Returns `nil` for a request that cannot affect the count.
-    private func beginChange(_ request: Request, ticket: UInt64?) -> Result<CountedRequest?, RequestFailure> {
+    /// Counts a request that is about to be sent, and returns the function that must receive its result.
+    private func beginChange(_ request: Request, ticket: UInt64?) -> Result<Completion, RequestFailure> {
         let operations: [Transaction.Operation]
         switch request {
         case .create(let path, _, let mode, _) where mode.isEphemeral:
             operations = [.create(path, data: [], mode: mode, acl: [])]
         case .delete(let path, _): operations = [.delete(path, version: nil)]
         case .commit(let all): operations = all
-        default: return .success(nil)
+        default: return .success { _ in }
         }
         return core.withLock { core in
             // A request in a session that has ended is never sent, and must fail with the reason for that.
-            if case .ended = core.connectionStatus { return .success(nil) }
+            if case .ended = core.connectionStatus { return .success { _ in } }
             let growth = core.ephemerals.growth(after: operations)
-            let drawn: Int? =
-                if growth <= 0 {
-                    0
-                } else if let ticket {
-                    core.delegate?.draw(growth, from: ticket, countedBytes: core.ephemerals.bytes)
-                } else {
-                    core.ephemeralBytes + growth <= ephemeralLimit ? 0 : nil
-                }
+            let (used, counted) = (core.ephemeralBytes, core.ephemerals.bytes)
+            var drawn = growth <= 0 || used + growth <= ephemeralLimit ? 0 : nil
+            if growth > 0, let ticket { drawn = core.delegate?.draw(growth, from: ticket, countedBytes: counted) }
             guard let drawn else {
-                return .failure(
-                    .noRoom(usedBytes: core.ephemeralBytes, limit: ephemeralLimit, "no room for \(growth) more bytes"))
+                return .failure(.noRoom(usedBytes: used, limit: ephemeralLimit, "no room for \(growth) more bytes"))
             }
-            return .success(
-                CountedRequest(change: core.ephemerals.begin(operations), ticket: ticket, drawnBytes: drawn))
-        }
-    }
-
-    private func completeChange(_ request: CountedRequest?, _ result: RequestResult) {
-        guard let request else { return }
-        core.withLock { core in
-            core.ephemerals.complete(request.change, result)
-            guard let ticket = request.ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else {
-                return
+            let change = core.ephemerals.begin(operations)
+            return .success { [self] result in
+                self.core.withLock { core in
+                    core.ephemerals.complete(change, result)
+                    guard let ticket, case .failure(let failure) = result, !failure.outcomeIsUnknown else { return }
+                    _ = core.delegate?.draw(-drawn, from: ticket, countedBytes: core.ephemerals.bytes)
+                }
+                delegate?.sessionDidFreeRoom(self)
             }
-            core.delegate?.refund(request.drawnBytes, to: ticket)
         }
-        delegate?.sessionDidFreeRoom(self)
     }
 }
 

@@ -161,3 +161,9 @@ extension ZooKeeperError.Code {
         }
     }
 }
+
+extension RequestResult {
+    var isResponse: Bool {
+        if case .failure(let failure) = self { failure.code.isServerResponse } else { true }
+    }
+}

@@ -32,7 +32,7 @@ final class Contender: Sendable {
         var ahead: QueueView.Ahead?
         var path: NodePath
         /// Why a contender that timed out was still waiting in the client.
-        var admissionDelay: AdmissionDriver.Delay?
+        var admissionDelay: AdmissionDelay?
     }
 
     /// A successor in the same session can be granted the lock before the holder's znode is deleted. A guarded
@@ -118,8 +118,10 @@ final class Contender: Sendable {
     }
 
     private func scheduleTimeout(after limit: Duration) {
+        let end = ContinuousClock.now + limit.bounded
+        driver.recordTimeout((limit.bounded, Uptime(end)))
         // The end of the wait cancels the timer. A weak reference would slow down all reference counting of `self`.
-        let timer = TimerThread.shared.schedule(at: .now + limit.bounded) { [self] in abandonWait(.timedOut) }
+        let timer = TimerThread.shared.schedule(at: end) { [self] in abandonWait(.timedOut) }
         let hasOutcome = state.withLock { state in
             state.timer = timer
             return state.outcome != nil
@@ -129,6 +131,7 @@ final class Contender: Sendable {
 
     func abandonWait(_ reason: QueueMachine.ExitReason) {
         driver.abandonWait(reason)
+        guard !driver.isEnded else { return }
         TimerThread.shared.schedule(at: .now + Self.cleanupTimeout) { [weak self] in self?.driver.cleanupTimedOut() }
     }
 

@@ -38,11 +38,14 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Gives the contender at least the priority of a call that is nested this deeply.
     func deepen(to depth: Int)
 
+    /// Records when the wait will time out, so that the contender is not admitted too late.
+    func recordTimeout(_ timeout: AdmissionDemand.Timeout)
+
     /// The room that the contender's znodes take in its session.
     var reservedBytes: Int { get }
 
     /// Why the contender is still waiting in the client, if that is known.
-    var admissionDelay: AdmissionDriver.Delay? { get }
+    var admissionDelay: AdmissionDelay? { get }
 
     /// Whether the contender has left every queue.
     var isEnded: Bool { get }

@@ -124,9 +124,9 @@ final class LockQueue: Sendable {
     /// Returns the error for a wait that timed out without a position in the queue.
     ///
     /// - Parameter delay: Why the contender was still waiting in the client, if it was.
-    func timeoutError(on path: NodePath, delay: AdmissionDriver.Delay?) -> LockError {
+    func timeoutError(on path: NodePath, delay: AdmissionDelay?) -> LockError {
         switch delay {
-        case .waiters(let count): .timedOut(path, ahead: count + 1, holder: nil)
+        case .contenders(let count): .timedOut(path, ahead: count, holder: nil)
         case .noRoom(let failure):
             .session(.timeout(causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail))
         case nil:

@@ -10,9 +10,9 @@ extension MachineDriver {
         let reservation = withCore { core in
             core.hasFinishedWait = true
             core.taskToResume = waiter ?? core.taskToResume
-            return core.reservation
+            return core.machine.isEnded ? nil : core.reservation
         }
-        reservation?.settle(isWaiting: false)
+        reservation?.advance(to: .settled)
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {

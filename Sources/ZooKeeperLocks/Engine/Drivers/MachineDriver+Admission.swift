@@ -1,39 +1,56 @@
 import ZooKeeper
 
-/// A contender's place in its session's admission queue and, once it is admitted, the room for its znodes.
+/// A call's place in its session's admission queue and, once it is admitted, the room for its znodes.
 struct Reservation: Sendable {
     let admission: AdmissionDriver
     let session: Session
-    let ticket: AdmissionTicket
+    let ticket: AdmissionDriver.Queue.Ticket
     let bytes: Int
 
-    func settle(isWaiting: Bool) { admission.settle(ticket, isWaiting: isWaiting, in: session) }
+    func advance(to stage: AdmissionDriver.Queue.Stage) {
+        admission.update(in: session) { $0.advance(ticket, to: stage, $1) }
+    }
+
+    func end() { admission.remove(ticket, in: session) }
+
+    var delay: AdmissionDelay? {
+        var delay: AdmissionDelay?
+        admission.withState(in: session) { delay = $0.queue.delay(of: ticket, $1) }
+        return delay
+    }
 }
 
 /// Keeps the contender in the client until its session has room for its requests and its znodes.
 extension MachineDriver {
-    func requestAdmission(from driver: AdmissionDriver, in session: Session) {
+    func requestAdmission(from admission: AdmissionDriver, in session: Session) {
         let nameLength = ContenderName.maximumLength(for: lockQueue.policy.claim)
-        var bytes = 0
-        for queue in 0..<queueCount { bytes += session.ephemeralSize(of: path(ofQueue: queue)) + 1 + nameLength }
-        let recordSize = (configuration.payload?.count ?? 0) + (configuration.label?.utf8.count ?? 0)
-        let weight = queueCount + (bytes + queueCount * recordSize) / 512
-        // Hold the driver's lock, so that the ticket is stored before another thread can admit or end the contender.
-        let admission = withCore { core -> AdmissionDriver.Admission? in
-            guard !core.machine.isEnded else { return nil }
-            let demand = AdmissionDemand(
-                path: lockQueue.path, bytes: bytes, weight: weight, waits: !onlyIfAvailable, caller: core.caller)
-            let admission = driver.requestAdmission(demand, for: self, in: session)
-            core.reservation = Reservation(admission: driver, session: session, ticket: admission.ticket, bytes: bytes)
-            return admission
+        var demand = AdmissionDemand(
+            kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: path(ofQueue: 0), bytes: 0,
+            waits: !onlyIfAvailable)
+        for queue in 0..<queueCount {
+            let path = path(ofQueue: queue)
+            demand.locks.add(path.hashValue)
+            demand.bytes += session.ephemeralSize(of: path) + 1 + nameLength
         }
-        if let event = admission?.event { admissionChanged(event, in: session) }
-        if admission?.isQueued == true { driver.admitQueuedCalls(in: session) }
+        let recordSize = (configuration.payload?.count ?? 0) + (configuration.label?.utf8.count ?? 0)
+        demand.weight = queueCount + (demand.bytes + queueCount * recordSize) / 512
+        // Hold the driver's lock, so that the ticket is stored before another thread can admit or end the contender.
+        let (isEnded, event) = withCore { core -> (Bool, AdmissionDriver.Event?) in
+            guard !core.machine.isEnded else { return (true, nil) }
+            (demand.caller, demand.timeout) = (core.caller, core.timeout)
+            let (ticket, event) = admission.request(demand, for: self, in: session)
+            core.reservation = Reservation(admission: admission, session: session, ticket: ticket, bytes: demand.bytes)
+            return (false, event)
+        }
+        if !isEnded { admission.start(event, for: self, in: session) }
     }
 
     func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
         switch event {
         case .admitted: enterQueue(in: session)
+        case .rejected where onlyIfAvailable && !withCore({ exchange(&$0.hasAudited, with: true) }):
+            // The session may be counting znodes that other clients have deleted.
+            session.auditIfDue { self.enterQueue() }
         case .rejected(let failure): post(.giveUp(.failed(failure, operation: "acquire")))
         case .shuttingDown(let stage): withCore(\.contender)?.handleClientShutdown(stage)
         case .sessionEnded: enterQueue()
@@ -42,7 +59,7 @@ extension MachineDriver {
 
     /// Lets the next contender enter if this one has to wait in a queue.
     func settleIfWaiting(_ view: QueueView) {
-        if view.grantCondition != .now { withCore(\.reservation)?.settle(isWaiting: true) }
+        if view.grantCondition != .now { withCore(\.reservation)?.advance(to: .waiting) }
     }
 
     func deepen(to depth: Int) {
@@ -50,12 +67,13 @@ extension MachineDriver {
             core.caller.depth = max(core.caller.depth, depth)
             return core.reservation
         }
-        if let reservation { reservation.admission.deepen(reservation.ticket, to: depth, in: reservation.session) }
+        guard let reservation else { return }
+        reservation.admission.update(in: reservation.session) { queue, _ in queue.deepen(reservation.ticket, to: depth)
+        }
     }
+
+    func recordTimeout(_ timeout: AdmissionDemand.Timeout) { withCore { $0.timeout = timeout } }
 
     var reservedBytes: Int { withCore { $0.reservation?.bytes ?? 0 } }
-
-    var admissionDelay: AdmissionDriver.Delay? {
-        withCore(\.reservation).flatMap { $0.admission.delay(of: $0.ticket, in: $0.session) }
-    }
+    var admissionDelay: AdmissionDelay? { withCore(\.reservation)?.delay }
 }

@@ -149,9 +149,7 @@ extension MachineDriver {
     /// Drops the references to the session and the contender after the contender has left the queue.
     func end() {
         leaveKeys()
-        if let reservation = withCore({ $0.reservation.take() }) {
-            reservation.admission.returnTicket(reservation.ticket, in: reservation.session)
-        }
+        withCore { $0.reservation.take() }?.end()
         let (contender, entry, observer, sessionWait, watches, listWatches, deferredWork) = withCore { core in
             defer {
                 (core.contender, core.entry, core.observer, core.sessionWait) = (nil, nil, nil, nil)

@@ -30,6 +30,8 @@ extension MachineDriver {
             entry.session.submit(request, deadline: deadline) { result in
                 entry.post(.inQueue(queue, queueRequest.event(result.map { .init($0, in: entry.session.id) })))
             }
+        } catch  where outlasts(error) {
+            entry.post(.inQueue(queue, queueRequest.event(.failure(RequestFailure(.throttled)))))
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
         }
@@ -64,8 +66,26 @@ extension MachineDriver {
                 }
                 entry.post(.inQueue(queue, queueRequest.event(result.map { _ in .done })))
             }
+        } catch  where outlasts(error) && !owns(name) {
+            poll(name, in: queue, entry)
         } catch {
             entry.post(.inQueue(queue, queueRequest.event(.failure(error))))
+        }
+    }
+
+    /// Returns whether the contender keeps waiting although it cannot set a watch, as jobs and elections do.
+    private func outlasts(_ failure: RequestFailure) -> Bool {
+        failure.code == .tooManyWatches && configuration.recipe.isLongRunning
+    }
+
+    /// Checks a znode that cannot be watched. If it still exists, a transient failure makes the machine try again.
+    private func poll(_ name: String, in queue: Int, _ entry: Entry) {
+        TimerThread.shared.schedule(at: .now + .milliseconds(250)) { [self] in
+            entry.session.submit(
+                .exists(path(ofQueue: queue).appending(unchecked: name), watch: nil), deadline: deadline
+            ) {
+                entry.post(.inQueue(queue, .watched(name, $0.flatMap { _ in .failure(RequestFailure(.throttled)) })))
+            }
         }
     }
 

@@ -58,6 +58,9 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var observer: Session.ObserverID?
     /// What the calling task holds, which determines the contender's priority for admission.
     var caller: AdmissionDemand.Caller
+    var timeout: AdmissionDemand.Timeout?
+    /// Whether a contender that found no room has made its session check the count.
+    var hasAudited = false
     var reservation: Reservation?
     /// Notifies successors in the same session, once the delete request of the release has been submitted.
     var handoffs: [@Sendable () -> Void] = []

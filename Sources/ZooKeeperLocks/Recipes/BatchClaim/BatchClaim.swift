@@ -149,10 +149,13 @@ public struct BatchClaim: Sendable {
         by deadline: ContinuousClock.Instant,
         _ origin: (file: String, line: Int)
     ) async -> Result<ClaimedBatch, RequestFailure> {
-        let admission = ClaimAdmission(self, items, count: reserved, in: session)
-        defer { admission.end() }
+        let admission = ClaimAdmission(
+            self, items, count: reserved, in: session, timeout: (deadline - .now, Uptime(deadline)))
+        var result: ClaimedBatch?
+        defer { admission.end(with: result) }
         if case .failure(let failure) = await admission.wait(until: deadline) { return .failure(failure) }
-        let run = ClaimRun(self, items, wanted: count, in: session, by: deadline, ticket: admission.ticket.current)
+        let run = ClaimRun(
+            self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
         switch await run.run() {
         case .failure(let failure): return .failure(failure)
         case .success(let obtained):
@@ -173,6 +176,7 @@ public struct BatchClaim: Sendable {
                 await batch.releaseUnused()
                 return .failure(.shuttingDown)
             }
+            result = batch
             return .success(batch)
         }
     }

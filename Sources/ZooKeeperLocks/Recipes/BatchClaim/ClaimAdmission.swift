@@ -10,14 +10,12 @@ final class ClaimAdmission: AdmissionWaiter {
     private static let maximumWeight = 32
     private static let markerLength = 36
 
-    private let session: Session
     private let isForHolder: Bool
     private let outcome = Promise<Outcome>()
     /// Set unless no items were requested.
-    let ticket = Promise<AdmissionTicket>()
+    let reservation = Promise<Reservation>()
 
-    init(_ recipe: BatchClaim, _ items: [String], count: Int, in session: Session) {
-        self.session = session
+    init(_ recipe: BatchClaim, _ items: [String], count: Int, in session: Session, timeout: AdmissionDemand.Timeout) {
         let bodies = RunningBody.enclosing
         isForHolder = ShutdownExemption(for: [recipe.path], on: recipe.client, in: bodies).fromClient
         let (total, longest) = items.reduce((0, 0)) { ($0.0 + $1.utf8.count, max($0.1, $1.utf8.count)) }
@@ -30,14 +28,13 @@ final class ClaimAdmission: AdmissionWaiter {
             outcome.resolve(.success(()))
             return
         }
-        var demand = AdmissionDemand(
-            path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), waits: true,
+        let demand = AdmissionDemand(
+            kind: .claim, path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), timeout: timeout,
             caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
-        demand.outlastsTicket = true
-        let admission = session.services.admission.requestAdmission(demand, for: self, in: session)
-        ticket.resolve(admission.ticket)
-        if let event = admission.event { admissionChanged(event, in: session) }
-        if admission.isQueued { session.services.admission.admitQueuedCalls(in: session) }
+        let admission = session.services.admission
+        let (ticket, event) = admission.request(demand, for: self, in: session)
+        reservation.resolve(Reservation(admission: admission, session: session, ticket: ticket, bytes: bytes))
+        admission.start(event, for: self, in: session)
     }
 
     func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
@@ -54,9 +51,7 @@ final class ClaimAdmission: AdmissionWaiter {
     func wait(until deadline: ContinuousClock.Instant) async -> Outcome {
         if let outcome = outcome.current { return outcome }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
-            if case .noRoom(let failure)? = ticket.current.flatMap({
-                session.services.admission.delay(of: $0, in: session)
-            }) {
+            if case .noRoom(let failure)? = reservation.current?.delay {
                 outcome.resolve(.failure(failure))
             } else {
                 outcome.resolve(.failure(RequestFailure(.requestTimedOut)))
@@ -66,8 +61,12 @@ final class ClaimAdmission: AdmissionWaiter {
         return await outcome.valueUnlessCancelled() ?? .failure(RequestFailure(.cancelled))
     }
 
-    /// Must be called when the claim has ended.
-    func end() {
-        if let ticket = ticket.current { session.services.admission.returnTicket(ticket, in: session) }
+    /// Must be called when the claim has ended. The admission queue remembers a batch until its release, because it
+    /// limits what the calls that have passed a larger one may hold.
+    func end(with batch: ClaimedBatch?) {
+        guard let reservation = reservation.current else { return }
+        guard let batch else { return reservation.end() }
+        reservation.advance(to: .counted)
+        batch.onRelease { reservation.end() }
     }
 }

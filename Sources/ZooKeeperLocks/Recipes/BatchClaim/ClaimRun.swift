@@ -28,7 +28,7 @@ final class ClaimRun: Sendable {
     private let items: [String]
     private let deadline: ContinuousClock.Instant
     /// The room that the caller has reserved for the items' znodes.
-    private let ticket: AdmissionTicket?
+    private let ticket: AdmissionDriver.Queue.Ticket?
     private let record: [UInt8]
     /// The name of every marker in this run. One name is enough because each item's marker has a different parent.
     private let marker = RandomUUID.next()
@@ -39,7 +39,7 @@ final class ClaimRun: Sendable {
 
     init(
         _ recipe: BatchClaim, _ items: [String], wanted: Int, in session: Session, by deadline: ContinuousClock.Instant,
-        ticket: AdmissionTicket?
+        ticket: AdmissionDriver.Queue.Ticket?
     ) {
         self.recipe = recipe
         self.session = session
@@ -113,7 +113,7 @@ final class ClaimRun: Sendable {
         case .check: request = .commit([.check(paths.marker, version: nil)])
         case .createParents: return createParents(index)
         }
-        session.submitCounted(request, ticket: ticket?.key, deadline: deadline) { [self] in
+        session.submitCounted(request, ticket: ticket, deadline: deadline) { [self] in
             handle(Self.response($0), index)
         }
     }

@@ -23,8 +23,10 @@ final class PathPins: Sendable {
 
     /// Pins a path that existed a moment ago, and then calls `completion`. It reports only a lack of room. After any
     /// other failure, the entry transaction either succeeds without the pin or reports the cause itself.
-    func pin(_ path: NodePath, attempt: Int = 1, completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void)
-    {
+    func pin(
+        _ path: NodePath, attempt: Int = 1, hasAudited: Bool = false,
+        completion: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
+    ) {
         guard pins.withLock({ $0 != nil && $0?[path] == nil }) else { return completion(.success(())) }
         let (node, acl) = (path.appending(unchecked: "_p_" + RandomUUID.next()), lockQueue.configuration.acl)
         if attempt > 1 {
@@ -36,6 +38,12 @@ final class PathPins: Sendable {
             if case .failure(let failure) = result {
                 if failure.outcomeIsUnknown { abandon(node) }
                 if failure.code == .tooManyEphemeralNodes {
+                    // The session may be counting znodes that other clients have deleted.
+                    guard hasAudited else {
+                        return session.auditIfDue {
+                            self.pin(path, attempt: attempt, hasAudited: true, completion: completion)
+                        }
+                    }
                     let cause = "other clients keep deleting the paths, so each one needs a second, temporary znode; "
                     return completion(.failure(RequestFailure(failure.code, detail: cause + failure.detail)))
                 }

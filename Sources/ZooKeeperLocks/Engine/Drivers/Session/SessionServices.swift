@@ -25,16 +25,15 @@ final class SessionServices: Sendable {
 }
 
 extension SessionServices: SessionDelegate {
-    var reservedBytes: Int { admission.reservedBytes }
-    var queuedCallCount: Int { admission.queuedCallCount }
+    var reservedBytes: Int { admission.state.withLock { $0.queue.reservedBytes } }
+    var queuedCallCount: Int { admission.state.withLock { $0.queue.queuedCount } }
     var unfinishedWork: (stoppingHolders: Int, cleanups: Int) { unfinished.withLock { $0 } }
 
     func draw(_ bytes: Int, from reservation: UInt64, countedBytes: Int) -> Int? {
-        admission.draw(bytes, from: reservation, countedBytes: countedBytes)
+        admission.state.withLock { $0.queue.draw(bytes, from: reservation, countedBytes: countedBytes) }
     }
 
-    func refund(_ bytes: Int, to reservation: UInt64) { admission.refund(bytes, to: reservation) }
-    func sessionDidFreeRoom(_ session: Session) { admission.admitQueuedCalls(in: session) }
+    func sessionDidFreeRoom(_ session: Session) { admission.update(in: session) { _, _ in } }
     func sessionDidDisconnect(_ session: Session) { fastPaths.disconnected(in: session) }
     func session(_ session: Session, willShutDown stage: ShutdownStage) { admission.shutDown(stage, in: session) }
     func sessionWillClose() { deferredWork.runBeforeClose() }

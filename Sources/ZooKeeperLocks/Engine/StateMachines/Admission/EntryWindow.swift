@@ -2,7 +2,8 @@
 ///
 /// A server handles a session's requests in order, so a heartbeat waits behind every entry in flight. The window
 /// therefore follows the latency of writes, as TCP Vegas follows the round-trip time. It grows while writes take little
-/// longer than the fastest one did, and shrinks when they queue for more than 1/48 of the session timeout.
+/// longer than the fastest one did, and shrinks when they queue for more than 1/48 of the session timeout or 1/8
+/// of a call's timeout.
 struct EntryWindow {
     static let minimumSize = 8.0
     static let initialSize = 64.0
@@ -22,22 +23,27 @@ struct EntryWindow {
     /// Records that an entry has ended.
     ///
     /// - Parameters:
-    ///   - latency: The latency of the session's most recent write, or `nil` if there has been none.
+    ///   - timeout: The timeout of the call.
     ///   - hasBacklog: Whether other entries are waiting for the window.
-    mutating func end(weight: Int, latency: Duration?, sessionTimeout: Duration, hasBacklog: Bool) {
+    mutating func end(weight: Int, timeout: Duration? = nil, hasBacklog: Bool, _ conditions: AdmissionConditions) {
         inFlight -= weight
         // The next burst may find slower servers than the last one did.
         if inFlight == 0, !hasBacklog { size = min(size, Self.initialSize) }
-        guard let latency, hasBacklog || size != Self.initialSize || baseline == nil else { return }
+        guard let latency = conditions.writeLatency, hasBacklog || size != Self.initialSize || baseline == nil else {
+            return
+        }
         let baseline = min(self.baseline ?? latency, latency)
         self.baseline = baseline
         let (load, step) = ((latency - baseline) * 48, min(Double(weight), size))
-        if load > sessionTimeout {
+        let limit = min(conditions.sessionTimeout, timeout.map { $0 * 6 } ?? conditions.sessionTimeout)
+        if load > limit {
             size = max(Self.minimumSize, size - step / 2)
             // So few entries cannot be the cause, and sending fewer would only reduce the throughput.
-            if Double(inFlight) < Self.minimumSize { self.baseline = max(baseline, min(latency, sessionTimeout / 16)) }
+            if Double(inFlight) < Self.minimumSize {
+                self.baseline = max(baseline, min(latency, conditions.sessionTimeout / 16))
+            }
         } else {
-            let growth = load * 4 < sessionTimeout ? step : step / 8
+            let growth = load * 4 < limit ? step : step / 8
             size = min(size + growth, hasBacklog ? Self.maximumSize : max(size, Self.initialSize))
         }
     }

@@ -7,24 +7,26 @@ import Testing
     /// Drives a queue whose waiters are numbers, with a limit of 16,000 bytes.
     private struct Harness {
         var queue = AdmissionQueue<Int>(limit: 16_000)
-        var tickets: [Int: AdmissionTicket] = [:]
+        var tickets: [Int: UInt64] = [:]
         var admitted: [Int] = []
         var rejected: [Int] = []
-        let conditions = AdmissionQueue<Int>.Conditions(writeLatency: nil, sessionTimeout: .seconds(12))
+        var conditions = AdmissionConditions(now: .origin, sessionTimeout: .seconds(12))
 
-        mutating func request(_ call: Int, bytes: Int, lock: String? = nil, depth: Int = 0, waits: Bool = true) {
-            var caller = AdmissionDemand.Caller()
-            caller.depth = depth
-            let path = NodePath(unchecked: "/" + (lock ?? "\(call)"))
-            let demand = AdmissionDemand(path: path, bytes: bytes, weight: 1, waits: waits, caller: caller)
-            let (ticket, verdict) = queue.request(demand, for: call, otherBytes: 0, mayOvertake: true)
+        mutating func request(
+            _ call: Int, bytes: Int, lock: String? = nil, depth: Int = 0, waits: Bool = true, timeout: Duration? = nil
+        ) {
+            var demand = AdmissionDemand(
+                kind: .exclusive, path: NodePath(unchecked: "/" + (lock ?? "\(call)")), bytes: bytes, waits: waits,
+                timeout: timeout.map { ($0, conditions.now + $0) }, caller: .init(depth: depth))
+            demand.locks.add(demand.path.hashValue)
+            let (ticket, verdict) = queue.request(demand, for: call, conditions)
             tickets[call] = ticket
             record(call, verdict)
             drain()
         }
 
         mutating func settle(_ call: Int, isWaiting: Bool = false) {
-            if let ticket = tickets[call] { queue.settle(ticket, isWaiting: isWaiting, conditions) }
+            if let ticket = tickets[call] { queue.advance(ticket, to: isWaiting ? .waiting : .settled, conditions) }
             drain()
         }
 
@@ -34,7 +36,7 @@ import Testing
         }
 
         mutating func drain() {
-            while let (call, verdict) = queue.next(otherBytes: 0) { record(call, verdict) }
+            while let (call, verdict) = queue.next(conditions) { record(call, verdict) }
         }
 
         private mutating func record(_ call: Int, _ verdict: AdmissionQueue<Int>.Verdict) {
@@ -42,17 +44,55 @@ import Testing
         }
     }
 
-    @Test func smallCallDoesNotOvertakeALargeOneButATryIsDecidedImmediately() {
+    @Test func smallCallsPassALargeOneUpToALimitAndATryIsDecidedImmediately() {
+        var harness = Harness()
+        for call in 1...2 { harness.request(call, bytes: 10_000) }
+        for call in 3...5 { harness.request(call, bytes: 400) }
+        harness.request(6, bytes: 400, waits: false)
+        harness.request(7, bytes: 5_000, waits: false)
+        #expect(harness.admitted == [1, 3, 4, 6] && harness.rejected == [7])
+        harness.remove(1)
+        #expect(harness.admitted == [1, 3, 4, 6, 2, 5])
+    }
+
+    @Test func passingStopsWhenOnlyThePassersAreInTheWay() {
         var harness = Harness()
         harness.request(1, bytes: 10_000)
-        harness.request(2, bytes: 10_000)
+        harness.request(2, bytes: 14_950)
         harness.request(3, bytes: 100)
-        harness.request(4, bytes: 100, waits: false)
-        harness.request(5, bytes: 5_000, waits: false)
-        #expect(harness.admitted == [1, 4] && harness.rejected == [5])
-        #expect(harness.tickets[3].flatMap(harness.queue.obstacle) == .noRoom)
         harness.remove(1)
-        #expect(harness.admitted == [1, 4, 2, 3])
+        harness.request(4, bytes: 100)
+        harness.remove(3)
+        #expect(harness.admitted == [1, 3, 2])
+    }
+
+    @Test func longLivedPasserDoesNotBlockACallThatExceedsItsShare() {
+        var harness = Harness()
+        harness.request(1, bytes: 100)
+        harness.request(2, bytes: 15_500)
+        harness.request(3, bytes: 100)
+        harness.remove(1)
+        #expect(harness.admitted == [1, 3, 2])
+    }
+
+    @Test func longerPathGetsItsTurnInAFullSession() {
+        var harness = Harness()
+        for call in 0..<1_000 { harness.request(call, bytes: 300, lock: "orders/\(call)") }
+        harness.request(-1, bytes: 400, lock: "jobs/report")
+        for call in 0..<50 { harness.remove(call) }
+        #expect(harness.admitted.contains(-1))
+    }
+
+    @Test func lateCallIsPassedButStillEnters() {
+        var harness = Harness()
+        harness.request(0, bytes: 15_000)
+        harness.request(1, bytes: 100, lock: "a", timeout: .seconds(10))
+        harness.request(2, bytes: 100, lock: "a", timeout: .seconds(12))
+        harness.request(3, bytes: 100, lock: "a")
+        harness.queue.entryDuration = .seconds(1)
+        harness.conditions.now = .origin + .seconds(9)
+        harness.remove(0)
+        #expect(harness.admitted == [0, 2, 3, 1])
     }
 
     @Test func eachNestingLevelLeavesRoomForTheNext() {
@@ -85,11 +125,12 @@ import Testing
         var harness = Harness(queue: AdmissionQueue(limit: Session.defaultEphemeralLimit))
         harness.request(0, bytes: WatchTable.byteBudget)
         harness.settle(0)
+        harness.conditions.watchedBytes = WatchTable.byteBudget - WatchTable.essentialReserve
         for call in 1...200 {
             harness.request(call, bytes: 1_000, lock: "hot")
             harness.settle(call, isWaiting: true)
         }
-        #expect((50...WatchTable.essentialReserve / 1_000).contains(harness.admitted.count - 1))
+        #expect((20...WatchTable.essentialReserve / 3_000).contains(harness.admitted.count - 1))
     }
 
     @Test func nestedCallsDoNotTakeTheWholeWindow() {
@@ -113,20 +154,31 @@ import Testing
         #expect(harness.admitted == [0, 2, 1])
     }
 
-    @Test func deferredCallsResumeWhenHalfOfTheWaitersHaveLeft() {
+    @Test func waitersForOneLockTakeAtMostHalfOfTheRoom() {
         var harness = Harness()
         for call in 0..<12 {
             harness.request(call, bytes: 1_000, lock: "hot")
             harness.settle(call, isWaiting: true)
         }
         harness.request(12, bytes: 1_000)
+        harness.settle(12)
         #expect(harness.admitted == Array(0..<8) + [12])
-        #expect(harness.tickets[8].flatMap(harness.queue.obstacle) == .waiters(8))
         harness.remove(8)
-        for call in 0..<3 { harness.remove(call) }
-        #expect(harness.admitted.count == 9)
-        harness.remove(3)
-        #expect(harness.admitted.suffix(3) == [9, 10, 11])
+        for call in 0..<2 { harness.remove(call) }
+        #expect(harness.admitted.dropFirst(9) == [9, 10])
+    }
+
+    @Test func longQueueIsRefilledInBatches() {
+        var harness = Harness()
+        for call in 0..<200 {
+            harness.request(call, bytes: 80, lock: "hot")
+            harness.settle(call, isWaiting: true)
+        }
+        for call in 0..<20 { harness.remove(call) }
+        #expect(harness.admitted.count == 100)
+        _ = harness.queue.refresh()
+        harness.drain()
+        #expect(harness.admitted == Array(0..<120))
     }
 
     @Test(arguments: 0..<40)
@@ -143,7 +195,7 @@ import Testing
             let (depth, waits) = (random(5) == 0 ? 1 + random(9) : 0, random(10) > 0)
             if depth == 0, waits { locks[call] = lock }
             harness.request(
-                call, bytes: 50 + random(random(8) == 0 ? 4_000 : 400), lock: "\(lock)", depth: depth, waits: waits)
+                call, bytes: [50, 200, 450, 4_000][lock], lock: "\(lock)", depth: depth, waits: waits)
             if let last = harness.admitted.last { harness.settle(last, isWaiting: random(4) > 0) }
             harness.settle(random(call + 1), isWaiting: random(4) > 0)
             if random(2) == 0 { harness.remove(random(call + 1)) }
@@ -154,7 +206,7 @@ import Testing
             harness.remove(harness.admitted[ended])
             ended += 1
         }
-        #expect(harness.queue.queuedCount == 0 && harness.queue.deferredCount == 0 && harness.queue.crowds.isEmpty)
+        #expect(harness.queue.queuedCount == 0 && harness.queue.waitingBytes == 0 && harness.queue.locks.isEmpty)
         #expect(harness.queue.reservedBytes == 0 && harness.queue.window.inFlight == 0)
         for lock in 0..<4 {
             let order = harness.admitted.filter { locks[$0] == lock }

@@ -24,7 +24,8 @@ import Testing
             now = entries[number].done
             let latency = now - entries[number].sent
             if number >= count / 2 { longest = max(longest, latency) }
-            window.end(weight: 1, latency: latency, sessionTimeout: Self.timeout, hasBacklog: true)
+            window.end(
+                weight: 1, hasBacklog: true, .init(now: .origin, writeLatency: latency, sessionTimeout: Self.timeout))
         }
         return (longest, serviceTime * (count / 2) / (now - entries[count / 2].done))
     }
@@ -47,7 +48,9 @@ import Testing
         for hasBacklog in Array(repeating: true, count: 1_000) + [false] {
             #expect(window.size >= EntryWindow.initialSize && window.size <= EntryWindow.maximumSize)
             window.begin(weight: 1)
-            window.end(weight: 1, latency: .milliseconds(1), sessionTimeout: Self.timeout, hasBacklog: hasBacklog)
+            window.end(
+                weight: 1, hasBacklog: hasBacklog,
+                .init(now: .origin, writeLatency: .milliseconds(1), sessionTimeout: Self.timeout))
         }
         #expect(window.size == EntryWindow.initialSize)
     }

@@ -1,0 +1,114 @@
+import ZooKeeper
+
+/// Keeps the queued calls in lines, so that choosing the next one examines only a few of them.
+extension AdmissionQueue {
+    struct Place: Comparable, Sendable {
+        var arrival = 0
+        var moves = 0
+        var group = 0
+        var ticket = Ticket.max
+
+        static func < (lhs: Place, rhs: Place) -> Bool { lhs.arrival < rhs.arrival }
+    }
+
+    /// A queued call is either in a line of the lock that it awaits, or in the lines of both its group and its parent.
+    struct Lines {
+        var byGroup: [Int: LazyHeap<Place>] = [:]
+        /// Keyed by the hash of the parent path and the level. `rotation` has the same keys.
+        var byParent: [Int: LazyHeap<Place>] = [:]
+        var rotation: ArraySlice<Int> = []
+        /// Keyed by lock and then by group.
+        var byLock: [Int: [Int: LazyHeap<Place>]] = [:]
+        /// The number of admissions.
+        var turn = 0 { didSet { if turn % 16 == 0, let parent = rotation.popFirst() { rotation.append(parent) } } }
+    }
+
+    /// Whether calls are waiting only for the window.
+    var hasBacklog: Bool { !lines.byGroup.isEmpty && shortage == nil }
+
+    /// Returns the calls to consider. The oldest and the deepest go first in turns, and every 16th turn rotates among
+    /// the parent paths.
+    mutating func candidates() -> [Ticket] {
+        var heads = Self.heads(of: &lines.byGroup, calls).sorted()
+        if lines.turn % 2 == 1 { heads.sort { $0.group % 8 > $1.group % 8 } }
+        while lines.turn % 16 == 15, removedRule != .rotation, let parent = lines.rotation.first {
+            if let head = lines.byParent[parent]?.first(isCurrent: { [calls] in Self.isCurrent($0, calls) }) {
+                heads.insert(head, at: 0)
+                break
+            }
+            lines.byParent[lines.rotation.removeFirst()] = nil
+        }
+        return (shortage.map { [$0.ticket] } ?? []) + heads.lazy.map(\.ticket)
+    }
+
+    /// Changes a queued call, and puts it in the line of `lock`, or else among the candidates.
+    mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, _ change: (inout Call) -> Void) {
+        let previous = calls[ticket]?.awaitedLock
+        calls.change(ticket, change)
+        place(ticket, inLineOf: lock)
+        if shortage?.ticket == ticket { shortage = nil }
+        if let previous, previous != lock { wake(previous) }
+    }
+
+    private mutating func place(_ ticket: Ticket, inLineOf lock: Int?) {
+        calls.change(ticket) { ($0.moves, $0.awaitedLock) = ($0.moves + 1, lock ?? $0.awaitedLock) }
+        guard let call = calls[ticket] else { return }
+        let place = Place(arrival: call.arrival, moves: call.moves, group: call.group, ticket: ticket)
+        let isCurrent = { [calls] in Self.isCurrent($0, calls) }
+        if let lock {
+            return lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place, isCurrent: isCurrent)
+        }
+        let parent = call.demand.path.parent.hashValue &+ call.level
+        if lines.byParent[parent] == nil { lines.rotation.append(parent) }
+        lines.byParent[parent, default: .init()].insert(place, isCurrent: isCurrent)
+        lines.byGroup[call.group, default: .init()].insert(place, isCurrent: isCurrent)
+    }
+
+    /// Records that a call is no longer queued.
+    mutating func dequeue(_ call: Call, _ ticket: Ticket) {
+        queuedCount -= 1
+        if shortage?.ticket == ticket { shortage = nil }
+        if queuedCount == 0 { lines = Lines() } else if let lock = call.awaitedLock { wake(lock) }
+    }
+
+    /// Makes the first calls that await a lock candidates again. Each one that proceeds wakes the next.
+    mutating func wake(_ lock: Int) {
+        for head in heads(awaiting: lock) { place(head.ticket, inLineOf: nil) }
+    }
+
+    /// Wakes the calls of all locks, and drops empty lines. The driver calls this periodically.
+    ///
+    /// - Returns: The arrival of the oldest call that was waiting for room or for the window.
+    mutating func refresh() -> Int? {
+        let oldest = Self.heads(of: &lines.byGroup, calls).min()
+        _ = Self.heads(of: &lines.byParent, calls)
+        lines.rotation = lines.rotation.filter { lines.byParent[$0] != nil }[...]
+        for lock in lines.byLock.keys.sorted() { wake(lock) }
+        return oldest?.arrival
+    }
+
+    mutating func heads(awaiting lock: Int) -> [Place] {
+        guard let index = lines.byLock.index(forKey: lock) else { return [] }
+        let heads = Self.heads(of: &lines.byLock.values[index], calls)
+        if heads.isEmpty { lines.byLock.remove(at: index) }
+        return heads.sorted()
+    }
+
+    /// Returns the first call of each line, and removes the empty lines.
+    private static func heads(of lines: inout [Int: LazyHeap<Place>], _ calls: SlotArray<Call>) -> [Place] {
+        Array(lines.keys).compactMap { key in
+            let head = lines[key]?.first { isCurrent($0, calls) }
+            if head == nil { lines[key] = nil }
+            return head
+        }
+    }
+
+    private static func isCurrent(_ place: Place, _ calls: SlotArray<Call>) -> Bool {
+        calls[place.ticket].map { $0.stage == .queued && $0.moves == place.moves } ?? false
+    }
+}
+
+extension AdmissionQueue.Call {
+    /// Calls of one level and of similar size form a group, so that one without room hides none that would easily fit.
+    var group: Int { (demand.waits ? demand.bytes.leadingZeroBitCount : 0) * 8 + level }
+}

@@ -1,0 +1,68 @@
+import Logging
+import ZooKeeper
+
+/// The reason why a call that has timed out was not admitted.
+enum AdmissionDelay: Sendable {
+    case noRoom(RequestFailure)
+    /// The session already had this many contenders for the same lock.
+    case contenders(Int)
+}
+
+/// Explains why calls are waiting in the client.
+extension AdmissionQueue {
+    /// The waiters of the queued calls, in order.
+    var waiters: [Waiter] {
+        var queued: [(arrival: Int, waiter: Waiter)] = []
+        calls.forEach { _, call in if let waiter = call.waiter { queued.append((call.arrival, waiter)) } }
+        return queued.sorted { $0.arrival < $1.arrival }.map(\.waiter)
+    }
+
+    private var neededBytes: Int { shortage.flatMap { calls[$0.ticket]?.demand.bytes } ?? 0 }
+
+    /// Returns `nil` if the call is admitted, or only waits for earlier entries.
+    func delay(of ticket: Ticket, _ conditions: AdmissionConditions) -> AdmissionDelay? {
+        guard let call = calls[ticket], call.stage == .queued else { return nil }
+        if let lock = call.awaitedLock.flatMap({ locks[$0] }) { return .contenders(lock.count) }
+        guard let shortage, window.hasRoom || shortage.ticket == ticket else { return nil }
+        let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
+        return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
+    }
+
+    func noRoomFailure(_ problem: String, _ conditions: AdmissionConditions) -> RequestFailure {
+        .noRoom(usedBytes: conditions.countedBytes + reservedBytes, limit: limit, problem)
+    }
+
+    func neverFitsFailure(_ demand: AdmissionDemand) -> RequestFailure {
+        let held = demand.caller.heldBytes
+        let detail =
+            "the paths of this call's ephemeral znodes take \(demand.bytes) bytes"
+            + (held > 0 ? ", and those of the caller's other locks take \(held)" : "")
+            + ", but maximumEphemeralBytes is \(limit); \(ZooKeeperError.Code.ephemeralRemedy)"
+        return RequestFailure(.tooManyEphemeralNodes, detail: detail)
+    }
+
+    func warning(_ conditions: AdmissionConditions) -> (message: String, metadata: Logger.Metadata) {
+        var usage = ["batch claims and other ephemeral znodes": conditions.countedBytes]
+        calls.forEach { _, call in
+            guard call.stage != .queued, call.stage != .counted else { return }
+            let role = (call.level > 0 ? "nested " : "") + (call.stage == .settled ? "holders" : "waiters")
+            let parent = call.demand.path.parent ?? .root
+            usage[role + (parent == .root ? " of \(call.demand.path)" : " under \(parent)"), default: 0] +=
+                call.demand.bytes
+        }
+        let largest = usage.filter { $0.value > 0 }.sorted { $0.value > $1.value }.prefix(3)
+        let message =
+            shortage == nil
+            ? "lock calls are waiting in the client, because they arrive faster than the servers can handle them"
+            : "lock calls are waiting for room, because the next one would take the session too close to "
+                + "maximumEphemeralBytes; if its holders are waiting for further locks, acquire those in one call; "
+                + "otherwise \(ZooKeeperError.Code.ephemeralRemedy)"
+        let metadata: Logger.Metadata = [
+            "zookeeper.lock.calls": "\(queuedCount)", "zookeeper.ephemeral.needed": "\(neededBytes)",
+            "zookeeper.ephemeral.bytes": "\(conditions.countedBytes + reservedBytes)",
+            "zookeeper.ephemeral.limit": "\(limit)",
+            "zookeeper.ephemeral.holders": "\(largest.map { "\($0): \($1) bytes" }.joined(separator: "; "))",
+        ]
+        return (message, metadata)
+    }
+}
