@@ -75,11 +75,8 @@
     }
 
     @inlinable package mutating func update(_ body: (inout Value) -> Void) {
-        for index in slots.indices {
-            guard var value = slots[index].value else { continue }
-            body(&value)
-            slots[index].value = value
-        }
+        // swift-format-ignore: NeverForceUnwrap
+        for index in slots.indices where slots[index].value != nil { body(&slots[index].value!) }
     }
 
     @inlinable package func forEach(_ body: (_ key: UInt64, Value) -> Void) {

@@ -1,3 +1,7 @@
+#if canImport(Glibc)
+import Glibc
+#endif
+
 /// A `ContinuousClock` instant, stored as an offset from this type's first use in the process.
 ///
 /// The layout of `ContinuousClock.Instant` is known only at run time, so every copy and comparison goes through a
@@ -20,7 +24,19 @@ package struct Uptime: InstantProtocol {
     /// The instant of this type's first use, as an initial value for types that do not read the clock.
     static var origin: Uptime { Uptime(elapsed: .zero) }
 
+    #if canImport(Glibc) && compiler(>=6.3)
+    private static let startSinceBoot = start - ContinuousClock().systemEpoch
+
+    /// Reads the clock behind `ContinuousClock` directly, which takes a third of the instructions.
+    package static var now: Uptime {
+        let start = startSinceBoot
+        var time = timespec()
+        clock_gettime(CLOCK_BOOTTIME, &time)
+        return Uptime(elapsed: .nanoseconds(Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)) - start)
+    }
+    #else
     package static var now: Uptime { Uptime(.now) }
+    #endif
 
     package var instant: ContinuousClock.Instant { Self.start.advanced(by: elapsed) }
 

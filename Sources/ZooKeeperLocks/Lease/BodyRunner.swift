@@ -70,11 +70,9 @@ extension BodyRunner {
                     defer { running.end() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
-                    progress.lost = lossError(.running)
-                    guard progress.lost == nil else { return }
-                    progress.hasBegun = true
+                    if let lost = lossError(.running) { return progress = (false, lost) }
                     // The body ends here, but nested scopes that joined the lease may still be running.
-                    defer { progress.lost = lossError(scope == nil ? .ended : .running) }
+                    defer { progress = (true, lossError(scope == nil ? .ended : .running)) }
                     result = try await body(self)
                 }
             }

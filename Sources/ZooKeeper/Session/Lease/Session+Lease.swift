@@ -51,8 +51,7 @@ extension Session {
     /// Schedules the timer for the next renewal request or lease deadline, whichever is due first.
     func scheduleRenewal(_ core: inout Core) {
         if case .ended = core.connectionStatus { return }
-        let now = Uptime.now
-        var next = core.connectionStatus == .connected ? core.lease.nextRequestTime ?? now : nil
+        var next = core.connectionStatus == .connected ? core.lease.nextRequestTime ?? .now : nil
         if let deadline = core.lease.deadline { next = min(next ?? deadline, deadline) }
         guard let due = next else { return }
         if let timer = core.lease.timer {

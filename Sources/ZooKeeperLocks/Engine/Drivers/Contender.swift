@@ -46,6 +46,7 @@ final class Contender: Sendable {
         var waiter: UnsafeContinuation<Void, Never>?
         /// Ends the wait when the timeout expires.
         var timer: TimerThread.ID?
+        var timeout: AdmissionDemand.Timeout?
         var outcome: Outcome?
         /// The session of the grant. The checks of a lease read it often, and would otherwise copy the whole outcome.
         var session: Session?
@@ -119,11 +120,10 @@ final class Contender: Sendable {
 
     private func scheduleTimeout(after limit: Duration) {
         let end = ContinuousClock.now + limit.bounded
-        driver.recordTimeout((limit.bounded, Uptime(end)))
         // The end of the wait cancels the timer. A weak reference would slow down all reference counting of `self`.
         let timer = TimerThread.shared.schedule(at: end) { [self] in abandonWait(.timedOut) }
         let hasOutcome = state.withLock { state in
-            state.timer = timer
+            (state.timer, state.timeout) = (timer, (limit.bounded, Uptime(end)))
             return state.outcome != nil
         }
         if hasOutcome { TimerThread.shared.cancel(timer) }
@@ -181,6 +181,16 @@ final class Contender: Sendable {
 
     /// Returns the error for a wait that did not acquire the lock.
     @inline(never) func error() async -> LockError {
+        var ahead: QueueView.Ahead?
+        let error = error(behind: &ahead)
+        guard let ahead, case .timedOut(let path, _, _) = error else { return error }
+        return .timedOut(path, ahead: ahead.count, holder: await fetchHolder(ahead, in: path))
+    }
+
+    /// This is not async, because its large frame would cost each call that times out an allocation.
+    ///
+    /// - Parameter ahead: Set if the error should name the holder.
+    @inline(never) private func error(behind ahead: inout QueueView.Ahead?) -> LockError {
         guard let exitInfo else { return .cancelled(path) }
         let path = exitInfo.path
         switch exitInfo.reason {
@@ -205,8 +215,8 @@ final class Contender: Sendable {
             if exitInfo.ahead?.count == 0, let error = client.timeoutError(operation: "acquire", path: path) {
                 return .session(error)
             }
-            let holder = onlyIfAvailable ? nil : await fetchHolder(exitInfo.ahead, in: path)
-            return .timedOut(path, ahead: exitInfo.ahead?.count, holder: holder)
+            if !onlyIfAvailable { ahead = exitInfo.ahead }
+            return .timedOut(path, ahead: exitInfo.ahead?.count, holder: nil)
         }
     }
 

@@ -38,9 +38,6 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Gives the contender at least the priority of a call that is nested this deeply.
     func deepen(to depth: Int)
 
-    /// Records when the wait will time out, so that the contender is not admitted too late.
-    func recordTimeout(_ timeout: AdmissionDemand.Timeout)
-
     /// The room that the contender's znodes take in its session.
     var reservedBytes: Int { get }
 

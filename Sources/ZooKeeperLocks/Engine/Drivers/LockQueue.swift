@@ -79,7 +79,8 @@ final class LockQueue: Sendable {
     /// Enters `contender` into its queues and waits for the lease.
     func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
         let wait = ObservedWait(self)
-        let (endsWithService, enclosingLoss) = (plan.endsWithService, plan.enclosingLoss)
+        // A closure that captures only one reference needs no allocation.
+        let (endedByService, enclosingLoss) = (plan.endsWithService ? contender : nil, plan.enclosingLoss)
         enclosingLoss?.observe { contender.driver.cleanupTimedOut() }
         plan.exemptionExpiry?.observe { contender.abandonWait(.shuttingDown) }
         await ServiceShutdown.observe {
@@ -90,7 +91,7 @@ final class LockQueue: Sendable {
                 enclosingLoss?.notifyAgain()
             }
         } onShutdown: {
-            if endsWithService { contender.abandonWait(.shuttingDown) }
+            endedByService?.abandonWait(.shuttingDown)
         }
         plan.end()
         if let lease = contender.lease(file: file, line: line) {

@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 /// A call's place in its session's admission queue and, once it is admitted, the room for its znodes.
@@ -37,7 +38,7 @@ extension MachineDriver {
         // Hold the driver's lock, so that the ticket is stored before another thread can admit or end the contender.
         let (isEnded, event) = withCore { core -> (Bool, AdmissionDriver.Event?) in
             guard !core.machine.isEnded else { return (true, nil) }
-            (demand.caller, demand.timeout) = (core.caller, core.timeout)
+            (demand.caller, demand.timeout) = (core.caller, core.contender?.state.withLock { $0.timeout })
             let (ticket, event) = admission.request(demand, for: self, in: session)
             core.reservation = Reservation(admission: admission, session: session, ticket: ticket, bytes: demand.bytes)
             return (false, event)
@@ -71,8 +72,6 @@ extension MachineDriver {
         reservation.admission.update(in: reservation.session) { queue, _ in queue.deepen(reservation.ticket, to: depth)
         }
     }
-
-    func recordTimeout(_ timeout: AdmissionDemand.Timeout) { withCore { $0.timeout = timeout } }
 
     var reservedBytes: Int { withCore { $0.reservation?.bytes ?? 0 } }
     var admissionDelay: AdmissionDelay? { withCore(\.reservation)?.delay }

@@ -71,7 +71,7 @@ extension MachineDriver {
     private func execute(_ actions: inout [Machine.Action], _ change: SubscriptionChange, of entry: Entry?) {
         func performActions() {
             // Removing the actions one by one moves them, whereas iterating would copy each.
-            actions.reverse()
+            if actions.count > 1 { actions.withUnsafeMutableBufferPointer { $0.reverse() } }
             while let action = actions.popLast() { perform(action, of: entry) }
         }
         // Add subscriptions before performing the actions, because one of the actions may be the grant. Clear them

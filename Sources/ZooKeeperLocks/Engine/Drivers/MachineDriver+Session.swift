@@ -27,6 +27,8 @@ extension MachineDriver {
         let (previous, previousObserver) = withCore { core in
             defer {
                 (core.entry, core.observer, core.bufferedEvents) = (entry, nil, [])
+            }
+            if core.entry != nil {
                 (core.watches, core.listWatches, core.deferredWork) = (InlineBag(), [:], InlineBag())
             }
             return (core.entry, core.observer)
@@ -150,15 +152,14 @@ extension MachineDriver {
     func end() {
         leaveKeys()
         withCore { $0.reservation.take() }?.end()
-        let (contender, entry, observer, sessionWait, watches, listWatches, deferredWork) = withCore { core in
-            defer {
-                (core.contender, core.entry, core.observer, core.sessionWait) = (nil, nil, nil, nil)
-                (core.watches, core.listWatches, core.deferredWork) = (InlineBag(), [:], InlineBag())
-            }
-            return (
-                core.contender, core.entry, core.observer, core.sessionWait, core.watches, core.listWatches.values,
-                core.deferredWork
-            )
+        var (watches, listWatches, deferredWork) = (
+            InlineBag<WatchID>(), [Int: WatchID](), InlineBag<DeferredWork.ID>()
+        )
+        let (contender, entry, observer, sessionWait) = withCore { core in
+            swap(&watches, &core.watches)
+            swap(&listWatches, &core.listWatches)
+            swap(&deferredWork, &core.deferredWork)
+            return (core.contender.take(), core.entry.take(), core.observer.take(), core.sessionWait.take())
         }
         if let sessionWait { client.stopWaitingForSession(sessionWait) }
         if lockQueue.policy.claim == .write { contender?.completeDowngrade(.failure(RequestFailure(.noNode))) }
@@ -167,7 +168,7 @@ extension MachineDriver {
         // contenders join and leave behind it.
         guard let session = entry?.session else { return }
         watches.forEach { session.unsubscribe(from: $0) }
-        for watch in listWatches { session.unsubscribe(from: watch) }
+        for watch in listWatches.values { session.unsubscribe(from: watch) }
         deferredWork.forEach { entry?.services.deferredWork.cancel($0) }
         if let observer { session.removeObserver(observer) }
     }

@@ -58,7 +58,6 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     var observer: Session.ObserverID?
     /// What the calling task holds, which determines the contender's priority for admission.
     var caller: AdmissionDemand.Caller
-    var timeout: AdmissionDemand.Timeout?
     /// Whether a contender that found no room has made its session check the count.
     var hasAudited = false
     var reservation: Reservation?

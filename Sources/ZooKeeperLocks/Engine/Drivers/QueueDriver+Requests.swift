@@ -51,7 +51,7 @@ extension QueueDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        let record = Owner.record(configuration, takesTurns: takesTurns, holding: nested?.holding)
+        let record = Owner.record(lockQueue.configuration, takesTurns: takesTurns, holding: nested?.holding)
         let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
@@ -65,9 +65,10 @@ extension QueueDriver {
         let writes = entry.services.writes
         switch access {
         case .grouped(let createsPath):
-            writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout) {
-                entry.driver.created($0, createsPath: createsPath, entry)
-            }
+            // A closure that captures only the entry needs no allocation.
+            var handler: GroupCommitDriver.Handler = { entry.driver.created($0, createsPath: false, entry) }
+            if createsPath { handler = { entry.driver.created($0, createsPath: true, entry) } }
+            writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout, handler: handler)
         case .direct(let createsPathAhead):
             writes.flush(path, in: entry.session)
             if createsPathAhead { createPathsAhead(entry) }

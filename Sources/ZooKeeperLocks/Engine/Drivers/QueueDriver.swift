@@ -39,8 +39,9 @@ final class QueueDriver: MachineDriver {
         self.takesTurns = takesTurns
         self.nested = nested
         self.onPosition = onPosition
-        let machine = QueueMachine(
+        var machine = QueueMachine(
             onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, injectedBugs: .ofCurrentTask)
+        machine.reportsUncontendedPosition = onPosition != nil
         core = Locked(DriverCore(consume machine, DriverState(), caller: caller))
     }
 

@@ -13,8 +13,8 @@ package final class DeferredWork: Sendable {
 
     private struct Item {
         var intervals: UInt64
-        /// Set by the timer's next run, so that scheduling need not read the clock.
-        var due: Uptime?
+        /// In intervals since `origin`. The timer's next run sets it, so that scheduling need not read the clock.
+        var due: Double?
         var runsOnClose: Bool
         var body: @Sendable () -> Void
     }
@@ -24,6 +24,7 @@ package final class DeferredWork: Sendable {
         var hasTimer = false
     }
 
+    private let origin = Uptime.now
     private let state = Locked(State())
 
     /// Runs `body` on the timer thread after at least this many intervals, and at most one more.
@@ -59,10 +60,14 @@ package final class DeferredWork: Sendable {
     }
 
     private func runDueItems() {
-        let now = Uptime.now
+        let now = (.now - origin) / Self.interval
         let (items, needsTimer) = state.withLock { state in
-            state.items.update { $0.due = $0.due ?? now + Self.interval * $0.intervals }
-            let items = state.items.removeAll { $0.due ?? now <= now }
+            var isAnyDue = false
+            state.items.update { item in
+                let due = item.due ?? now + Double(item.intervals)
+                (item.due, isAnyDue) = (due, isAnyDue || due <= now)
+            }
+            let items = isAnyDue ? state.items.removeAll { $0.due ?? now <= now } : []
             state.hasTimer = state.items.count > 0
             return (items, state.hasTimer)
         }

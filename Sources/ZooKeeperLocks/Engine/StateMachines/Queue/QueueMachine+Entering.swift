@@ -52,7 +52,7 @@ extension QueueMachine {
         let view = QueueView(head: name)
         (expectsEmptyQueue, attempts, parentAttempts) = (false, 0, 0)
         (lastKnownPosition, firstNode) = (view.summary, name)
-        actions.append(.notifyPosition(own, view))
+        if reportsUncontendedPosition { actions.append(.notifyPosition(own, view)) }
         grant(own)
     }
 

@@ -65,6 +65,8 @@ struct QueueMachine: Sendable {
     let isPartOfMultiLock: Bool
     let injectedBugs: InjectedBugs
     /// Changes at most once, when a writer downgrades to a reader.
+    /// Whether the driver needs the position of a contender that is alone in its queue.
+    var reportsUncontendedPosition = true
     var policy: QueuePolicy
 
     // The current phase and outstanding requests.
