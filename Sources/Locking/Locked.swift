@@ -1,14 +1,8 @@
-#if THREAD_SANITIZER && canImport(Glibc)
-import Glibc
-#elseif THREAD_SANITIZER && canImport(Musl)
-import Musl
-#elseif THREAD_SANITIZER
-import Darwin
-#else
+#if !THREAD_SANITIZER
 public import Synchronization
 #endif
 
-/// State protected by a mutex. This is the only form of in-process mutual exclusion in the package.
+/// State protected by a mutex. For state that many threads use constantly, see ``PthreadLocked``.
 ///
 /// Keep critical sections short. Do not perform I/O, invoke a callback or resume a task while holding the lock.
 ///
@@ -19,29 +13,25 @@ public import Synchronization
 /// when they are not specialized.
 public struct Locked<State: ~Copyable>: ~Copyable, Sendable {
     #if THREAD_SANITIZER
-    private let storage: PthreadStorage<State>
+    private let storage: PthreadLocked<State>
 
     /// Creates a lock that protects `state`.
     public init(_ state: consuming sending State) {
-        storage = PthreadStorage(state)
+        storage = PthreadLocked(state)
     }
 
     /// Waits for the lock and runs `body` with the state.
     public borrowing func withLock<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending State) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result {
-        pthread_mutex_lock(storage.mutex)
-        defer { pthread_mutex_unlock(storage.mutex) }
-        return try body(&storage.state.pointee)
+        try storage.withLock(body)
     }
 
     /// Runs `body` with the state if the lock is available. Returns `nil` without waiting if another thread holds it.
     public borrowing func withLockIfAvailable<Result: ~Copyable, Failure: Error>(
         _ body: (inout sending State) throws(Failure) -> sending Result
     ) throws(Failure) -> sending Result? {
-        guard pthread_mutex_trylock(storage.mutex) == 0 else { return nil }
-        defer { pthread_mutex_unlock(storage.mutex) }
-        return try body(&storage.state.pointee)
+        try storage.withLockIfAvailable(body)
     }
     #else
     @usableFromInline let mutex: Mutex<State>
@@ -66,23 +56,3 @@ public struct Locked<State: ~Copyable>: ~Copyable, Sendable {
     }
     #endif
 }
-
-#if THREAD_SANITIZER
-/// The state and its mutex. `@unchecked Sendable`: the state is only accessed while the mutex is locked.
-private final class PthreadStorage<State: ~Copyable>: @unchecked Sendable {
-    let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
-    let state = UnsafeMutablePointer<State>.allocate(capacity: 1)
-
-    init(_ state: consuming State) {
-        pthread_mutex_init(mutex, nil)
-        self.state.initialize(to: state)
-    }
-
-    deinit {
-        pthread_mutex_destroy(mutex)
-        mutex.deallocate()
-        state.deinitialize(count: 1)
-        state.deallocate()
-    }
-}
-#endif

@@ -37,7 +37,7 @@ package final class TimerThread: Sendable {
     /// time. The limit is needed because a `Duration` can exceed the range of its `components`.
     private static let longestSleep = Duration.seconds(1 << 25)
 
-    private let state = Locked(State())
+    private let state = PthreadLocked(State())
 
     private init() {}
 
@@ -97,7 +97,9 @@ package final class TimerThread: Sendable {
             let body = state.withLock { state -> (@Sendable () -> Void)? in
                 if let body = state.timers.popDue(at: .now) { return body }
                 state.armed = nil
-                if let next = state.timers.earliest { arm(next, &state) }
+                // With thousands of timeouts, waking for each one would cost more than running it.
+                let pause = Duration.milliseconds(state.timers.count > 1_000 ? 2 : 0)
+                if let next = state.timers.earliest { arm(max(next, .now + pause), &state) }
                 return nil
             }
             guard let body else { return }

@@ -59,7 +59,7 @@ package final class Session: Sendable {
         var lastBusyResponse: (code: ZooKeeperError.Code, time: Uptime)?
     }
 
-    let core: Locked<Core>
+    let core: PthreadLocked<Core>
     let transport: any Transport
     package let logger: Logger
     let metrics: ClientMetrics?
@@ -102,7 +102,7 @@ package final class Session: Sendable {
         self.onRenewal = onRenewal
         self.ephemeralLimit = ephemeralLimit
         prefixLength = chroot == .root ? 0 : chroot.string.utf8.count
-        core = Locked(
+        core = PthreadLocked(
             Core(
                 watches: WatchTable(prefixLength: prefixLength), timeout: timeout,
                 lease: LeaseRenewal(lease, timeout: timeout), ephemerals: EphemeralLedger(prefixLength: prefixLength)))

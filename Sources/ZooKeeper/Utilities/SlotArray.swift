@@ -25,7 +25,7 @@
 
     @inlinable package var count: Int { slots.count - free.count }
 
-    @inlinable package mutating func insert(_ value: Value) -> UInt64 {
+    @inlinable package mutating func insert(_ value: consuming Value) -> UInt64 {
         let index: UInt32
         if let reused = free.popLast() {
             index = reused
@@ -33,7 +33,7 @@
             index = UInt32(slots.count)
             slots.append(Slot())
         }
-        slots[Int(index)].value = value
+        slots[Int(index)].value = consume value
         return UInt64(slots[Int(index)].generation) << Self.indexBits | UInt64(index)
     }
 
@@ -47,7 +47,10 @@
     }
 
     @inlinable package subscript(key: UInt64) -> Value? {
-        get { index(of: key).flatMap { slots[$0].value } }
+        get {
+            guard let index = index(of: key) else { return nil }
+            return slots[index].value
+        }
         set {
             guard let index = index(of: key), let newValue else { return }
             slots[index].value = newValue

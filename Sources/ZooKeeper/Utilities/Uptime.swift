@@ -25,14 +25,14 @@ package struct Uptime: InstantProtocol {
     static var origin: Uptime { Uptime(elapsed: .zero) }
 
     #if canImport(Glibc) && compiler(>=6.3)
-    private static let startSinceBoot = start - ContinuousClock().systemEpoch
+    private static let startSinceBoot = Int64((start - ContinuousClock().systemEpoch).attoseconds / 1_000_000_000)
 
-    /// Reads the clock behind `ContinuousClock` directly, which takes a third of the instructions.
+    /// Reads the clock behind `ContinuousClock` directly, which takes half as many instructions.
     package static var now: Uptime {
         let start = startSinceBoot
         var time = timespec()
         clock_gettime(CLOCK_BOOTTIME, &time)
-        return Uptime(elapsed: .nanoseconds(Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)) - start)
+        return Uptime(elapsed: .nanoseconds(Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec) - start))
     }
     #else
     package static var now: Uptime { Uptime(.now) }

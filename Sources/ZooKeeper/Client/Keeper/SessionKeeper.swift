@@ -60,7 +60,7 @@ final class SessionKeeper: Sendable {
     /// Creates the transport for each session. If `nil`, sessions connect to real servers.
     let makeTransport: (@Sendable () -> any Transport)?
     let lookups: HostLookups
-    let core: Locked<Core>
+    let core: PthreadLocked<Core>
     /// Held while addresses are passed to sessions, so that older addresses never overwrite newer ones. Acquire it
     /// before `core` and `failover`.
     let directory: Locked<Directory>
@@ -84,7 +84,7 @@ final class SessionKeeper: Sendable {
         logOutlet = LogSink(configuration.logger)
         self.makeTransport = makeTransport
         lookups = HostLookups(logger: configuration.logger, resolve: lookUp)
-        core = Locked(Core(servers: servers, credentials: configuration.credentials))
+        core = PthreadLocked(Core(servers: servers, credentials: configuration.credentials))
         directory = Locked(Directory(book: AddressBook(servers.servers)))
         metrics?.startSampling(self)
         let pause = Duration.milliseconds(100)
