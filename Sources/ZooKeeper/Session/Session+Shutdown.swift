@@ -24,8 +24,6 @@ extension Session {
     /// Whether a shutdown has reached this session. Only tests use this; recipes query the client instead.
     var isShuttingDown: Bool { core.withLock { $0.shutdown != nil } }
 
-    package var shutdownStage: ShutdownStage? { core.withLock { $0.shutdown?.stage } }
-
     /// Notifies all observers of a new stage of the shutdown.
     ///
     /// - Returns: A promise that resolves when no observer delays the shutdown any longer, when the session ends, or

@@ -180,10 +180,9 @@ struct AdmissionWorld {
 
     /// Everything that can affect a later step. The queue's counts follow from the phases.
     private var fingerprint: [Int] {
-        var result = phases.map(\.rawValue) + blockers
+        var result = phases.map(\.rawValue) + blockers + tickets.map { queue.calls[$0]?.hasPassed == true ? 1 : 0 }
         guard queue.queuedCount > 0 else { return result }
-        result += [queue.lines.turn % 2, queue.shortage.flatMap { tickets.firstIndex(of: $0.ticket) } ?? -1]
-        if let number = queue.shortage?.number { result += tickets.map { queue.calls[$0]?.passed == number ? 1 : 0 } }
+        result += [queue.lines.turn % 2, queue.shortage.flatMap { tickets.firstIndex(of: $0.place.ticket) } ?? -1]
         for id in calls.indices.filter({ phases[$0] == .queued }).sorted(by: { arrival($0) < arrival($1) }) {
             guard let call = queue.calls[tickets[id]] else { continue }
             var line = queue.lines.byGroup[call.group]

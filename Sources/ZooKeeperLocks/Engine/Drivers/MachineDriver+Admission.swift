@@ -12,7 +12,8 @@ struct Reservation: Sendable {
         admission.update(in: session) { $0.advance(ticket, to: stage, $1) }
     }
 
-    func end() { admission.remove(ticket, in: session) }
+    /// The caller must retain the waiter, so that it is not deallocated under the session's mutex.
+    func end() { admission.update(in: session) { _ = $0.remove(ticket, $1) } }
 
     var delay: AdmissionDelay? {
         var delay: AdmissionDelay?
@@ -27,7 +28,7 @@ extension MachineDriver {
         let nameLength = ContenderName.maximumLength(for: lockQueue.policy.claim)
         var demand = AdmissionDemand(
             kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: path(ofQueue: 0), bytes: 0,
-            waits: !onlyIfAvailable)
+            waits: !onlyIfAvailable, goesFirst: configuration.recipe.isLongRunning)
         for queue in 0..<queueCount {
             let path = path(ofQueue: queue)
             demand.locks.add(path.hashValue)
@@ -39,8 +40,8 @@ extension MachineDriver {
         let (isEnded, event) = withCore { core -> (Bool, AdmissionDriver.Event?) in
             guard !core.machine.isEnded else { return (true, nil) }
             (demand.caller, demand.timeout) = (core.caller, core.contender?.state.withLock { $0.timeout })
-            let (ticket, event) = admission.request(demand, for: self, in: session)
-            core.reservation = Reservation(admission: admission, session: session, ticket: ticket, bytes: demand.bytes)
+            let (reservation, event) = admission.request(demand, for: self, in: session)
+            core.reservation = reservation
             return (false, event)
         }
         if !isEnded { admission.start(event, for: self, in: session) }
@@ -49,7 +50,7 @@ extension MachineDriver {
     func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
         switch event {
         case .admitted: enterQueue(in: session)
-        case .rejected where onlyIfAvailable && !withCore({ exchange(&$0.hasAudited, with: true) }):
+        case .rejected(let failure) where !failure.wasNeverSent && !withCore({ exchange(&$0.hasAudited, with: true) }):
             // The session may be counting znodes that other clients have deleted.
             session.auditIfDue { self.enterQueue() }
         case .rejected(let failure): post(.giveUp(.failed(failure, operation: "acquire")))

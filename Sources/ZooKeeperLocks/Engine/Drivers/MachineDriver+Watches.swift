@@ -1,3 +1,4 @@
+import Synchronization
 import ZooKeeper
 
 /// Listings and watches for one of a driver's queues. `queue` is an index into ``ContenderDriver/paths``.
@@ -40,10 +41,11 @@ extension MachineDriver {
     /// Watches a znode in a queue.
     ///
     /// A holder defers the watch on its own znode. Most locks are held only briefly, and without contention this watch
-    /// would add a request to the two or three of an acquire and release.
+    /// would add a request to the two or three of an acquire and release. In an overloaded client it is deferred for a
+    /// second, because even an empty body then waits a long time for a thread.
     func watch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
-        scheduleDeferred {
+        scheduleDeferred(afterIntervals: entry.services.admission.hasLargeBacklog.load(ordering: .relaxed) ? 40 : 1) {
             if entry.driver.defersWatch(on: name) { entry.driver.setWatch(on: name, .watch(name), in: queue, entry) }
         }
     }

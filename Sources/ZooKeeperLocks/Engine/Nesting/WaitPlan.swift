@@ -38,7 +38,7 @@ struct WaitPlan: Sendable {
         self.timeout = timeout
         let bodies = RunningBody.enclosing
         let held = Nesting(of: lockQueue.client, in: bodies)
-        caller = held.caller(requesting: paths ?? [lockQueue.path])
+        caller = bodies.isEmpty ? .init() : held.caller(requesting: paths ?? [lockQueue.path])
         // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
             bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown

@@ -32,16 +32,14 @@ final class ClaimAdmission: AdmissionWaiter {
             kind: .claim, path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), timeout: timeout,
             caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
         let admission = session.services.admission
-        let (ticket, event) = admission.request(demand, for: self, in: session)
-        reservation.resolve(Reservation(admission: admission, session: session, ticket: ticket, bytes: bytes))
+        let (reserved, event) = admission.request(demand, for: self, in: session)
+        reservation.resolve(reserved)
         admission.start(event, for: self, in: session)
     }
 
     func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
         switch event {
-        case .rejected(var failure):
-            failure.wasNeverSent = true
-            outcome.resolve(.failure(failure))
+        case .rejected(let failure): outcome.resolve(.failure(failure))
         // In a session that has ended, the first request reports the reason.
         case .admitted, .sessionEnded: outcome.resolve(.success(()))
         case .shuttingDown(let stage): if stage == .closing || !isForHolder { outcome.resolve(.failure(.shuttingDown)) }

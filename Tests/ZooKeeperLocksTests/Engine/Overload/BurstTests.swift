@@ -28,6 +28,33 @@ import ZooKeeper
         }
     }
 
+    @Test func holderInAClientWithALargeBacklogDefersItsWatchLonger() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let services = try #require(await client.lock("/held").withLock { $0.contender.session }).services
+            try await client.ensureExists(NodePath("/held"), mode: .persistent)
+            let (isPaused, watchTime) = (Promise<Void>(), Promise<ContinuousClock.Instant>())
+            interceptor.setRule { _ in
+                isPaused.resolve(())
+                return .pause
+            }
+            async let lease = client.lock("/held").acquire()
+            await isPaused.value()
+            try await withThrowingDiscardingTaskGroup { group in
+                for key in 0..<2_000 {
+                    group.addTask { try await client.keyedLock("/keys").withLock("\(key)") { _ in } }
+                }
+                try await waitUntil { services.queuedCallCount == 2_001 - 64 }
+                let start = ContinuousClock.now
+                interceptor.resume { request in
+                    if case .get(let path, _?) = request, path.string.hasPrefix("/held/") { watchTime.resolve(.now) }
+                    return .forward
+                }
+                #expect(await watchTime.value() - start >= .seconds(1))
+            }
+            try await lease.release()
+        }
+    }
+
     @Test func contendersShareTheirVerification() async throws {
         var configuration = InterceptedEnsemble.patient
         configuration.sessionTimeout = .seconds(60)

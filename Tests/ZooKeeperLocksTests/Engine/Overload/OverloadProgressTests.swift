@@ -87,7 +87,7 @@ import ZooKeeperTestKit
             try await waitUntil { first.session.services.queuedCallCount == 1 }
             for _ in 0..<10 {
                 try await client.lock("/free").withLock(timeout: patience) { _ in }
-                try await jobs.claim([name(99)], upTo: 1, timeout: patience).release()
+                try await jobs.claim(["small"], upTo: 1, timeout: patience).release()
             }
             await first.release()
             let batch = try await second

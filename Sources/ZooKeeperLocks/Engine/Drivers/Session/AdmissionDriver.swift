@@ -1,5 +1,6 @@
 import Locking
 import Logging
+import Synchronization
 import ZooKeeper
 
 /// A call that waits in the client until its session admits it.
@@ -9,11 +10,12 @@ protocol AdmissionWaiter: AnyObject, Sendable {
 
 /// Drives a session's ``AdmissionQueue``.
 final class AdmissionDriver: Sendable {
-    typealias Queue = AdmissionQueue<any AdmissionWaiter>
+    typealias Waiter = any AdmissionWaiter
+    typealias Queue = AdmissionQueue<Waiter>
 
     enum Event: Sendable {
         case admitted, sessionEnded
-        /// The call can never fit, or it does not wait and there is no room now.
+        /// The call can never fit, in which case `wasNeverSent` is set, or it does not wait and there is no room now.
         case rejected(RequestFailure)
         /// The client's shutdown has reached a new stage. The call remains queued.
         case shuttingDown(ShutdownStage)
@@ -23,13 +25,14 @@ final class AdmissionDriver: Sendable {
         var queue: Queue
         /// One thread at a time passes verdicts to waiters, which keeps the calls in order and the stack shallow.
         var isAdmitting = false
+        var isAwaitingThread = false
         var timer: TimerThread.ID?
-        /// The latest arrival at each of the last two runs of the timer.
-        var arrivals = (earlier: 0, later: 0)
+        var shutdownStage: ShutdownStage?
         var nextWarning: Uptime?
     }
 
     let state: Locked<State>
+    let hasLargeBacklog = Atomic(false)
 
     init(limit: Int) { state = Locked(State(queue: Queue(limit: limit))) }
 
@@ -42,48 +45,53 @@ final class AdmissionDriver: Sendable {
         }
     }
 
-    /// Requests room for a call, without calling `waiter`. Pass the result to ``start(_:for:in:)``, and remove the
-    /// ticket when the call has stopped waiting or has deleted its znodes.
-    func request(_ demand: AdmissionDemand, for waiter: any AdmissionWaiter, in session: Session) -> (
-        Queue.Ticket, Event?
-    ) {
+    /// Requests room for a call, without calling `waiter`. Pass the event to ``start(_:for:in:)``, and end the
+    /// reservation when the call has stopped waiting or has deleted its znodes.
+    func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Event?) {
         // In a session that has ended, the call's requests fail with the reason for that.
-        var result: (Queue.Ticket, Event?) = (.max, .admitted)
+        var (ticket, event): (Queue.Ticket, Event?) = (.max, .admitted)
         withState(in: session) { state, conditions in
-            let (ticket, verdict) = state.queue.request(
-                demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
-            let failure = verdict == .neverFits ? state.queue.neverFitsFailure(demand) : nil
-            result = (ticket, verdict == .admitted ? .admitted : failure.map { .rejected($0) })
+            if let failure = state.queue.permanentFailure(of: demand) { return event = .rejected(failure) }
+            let result = state.queue.request(demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
+            ticket = result.ticket
+            if result.verdict == .queued { event = state.shutdownStage.map { .shuttingDown($0) } }
         }
-        return result
+        return (Reservation(admission: self, session: session, ticket: ticket, bytes: demand.bytes), event)
     }
 
-    func start(_ event: Event?, for waiter: any AdmissionWaiter, in session: Session) {
-        if let event { return waiter.admissionChanged(event, in: session) }
-        if let stage = session.shutdownStage { waiter.admissionChanged(.shuttingDown(stage), in: session) }
+    func start(_ event: Event?, for waiter: Waiter, in session: Session) {
+        if let event { waiter.admissionChanged(event, in: session) }
+        if case .admitted = event { return }
         update(in: session) { _, _ in }
     }
 
-    func remove(_ ticket: Queue.Ticket, in session: Session) {
-        // The waiter is released outside the lock, because its deinitializer may run.
-        var waiter: (any AdmissionWaiter)?
-        update(in: session) { waiter = $0.remove(ticket, $1) }
-        _ = waiter
-    }
-
     /// Changes the queue, and then admits as many calls as possible.
-    func update(in session: Session, _ change: (inout Queue, AdmissionConditions) -> Void) {
-        var (isAdmitting, lacksRoom) = (false, false)
+    ///
+    /// A large backlog is admitted from a task, unless `immediately` is set. A process that lacks CPU time would
+    /// otherwise spend it on acquiring more locks than its tasks get to use.
+    func update(in session: Session, immediately: Bool = false, _ change: (inout Queue, AdmissionConditions) -> Void) {
+        var (isAdmitting, needsTask, lacksRoom) = (false, false, false)
         withState(in: session) { state, conditions in
             change(&state.queue, conditions)
+            hasLargeBacklog.store(state.queue.queuedCount > 1_024, ordering: .relaxed)
             guard state.queue.queuedCount > 0 else { return }
             state.timer = state.timer ?? TimerThread.shared.schedule(at: .now + .seconds(1)) { self.refresh(session) }
-            if !state.isAdmitting, state.queue.window.hasRoom { (isAdmitting, state.isAdmitting) = (true, true) }
+            guard !state.isAdmitting, state.queue.window.hasRoom else { return }
+            isAdmitting = immediately || !hasLargeBacklog.load(ordering: .relaxed)
+            state.isAdmitting = isAdmitting
+            needsTask =
+                !isAdmitting && !state.queue.lines.byGroup.isEmpty && !exchange(&state.isAwaitingThread, with: true)
+        }
+        if needsTask {
+            Task.detached { [self, start = Uptime.now] in
+                state.withLock { ($0.isAwaitingThread, $0.queue.schedulingDelay) = (false, .now - start) }
+                update(in: session, immediately: true) { _, _ in }
+            }
         }
         guard isAdmitting else { return }
         session.batchRequests {
             while true {
-                var (waiter, event): ((any AdmissionWaiter)?, Event?)
+                var (waiter, event): (Waiter?, Event?)
                 withState(in: session) { state, conditions in
                     let next = state.queue.next(conditions)
                     (waiter, state.isAdmitting, lacksRoom) = (next?.waiter, next != nil, state.queue.shortage != nil)
@@ -102,17 +110,18 @@ final class AdmissionDriver: Sendable {
         var warning: (message: String, metadata: Logger.Metadata)?
         let isConnected = session.connectionStatus == .connected
         withState(in: session) { state, conditions in
-            let isOverdue = state.queue.refresh() ?? .max <= state.arrivals.earlier
-            (state.timer, state.arrivals) = (nil, (state.arrivals.later, state.queue.lastNumber))
+            let isOverdue = conditions.now - (state.queue.refresh() ?? conditions.now) >= .seconds(2)
+            state.timer = nil
             // An outage is logged separately.
             guard isOverdue, isConnected, state.nextWarning ?? conditions.now <= conditions.now else { return }
             (warning, state.nextWarning) = (state.queue.warning(conditions), conditions.now + .seconds(30))
         }
         if let warning { session.logger.report(.warning, "\(warning.message)", metadata: warning.metadata) }
-        update(in: session) { _, _ in }
+        update(in: session, immediately: true) { _, _ in }
     }
 
     func shutDown(_ stage: ShutdownStage, in session: Session) {
+        state.withLock { $0.shutdownStage = max($0.shutdownStage ?? stage, stage) }
         // Notify the latest call first, so that the departure of an earlier one does not admit it.
         let waiters = state.withLock { $0.queue.waiters }
         for waiter in waiters.reversed() { waiter.admissionChanged(.shuttingDown(stage), in: session) }

@@ -31,6 +31,8 @@ struct AdmissionDemand: Sendable {
     var weight = 1
     /// Whether the call waits for room instead of failing.
     var waits = true
+    /// Set for jobs and elections, which make few calls and must not wait for a backlog.
+    var goesFirst = false
     var timeout: Timeout?
     var caller = Caller()
 }

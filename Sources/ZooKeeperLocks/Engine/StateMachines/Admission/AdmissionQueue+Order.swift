@@ -3,10 +3,8 @@ import ZooKeeper
 /// Keeps the queued calls in lines, so that choosing the next one examines only a few of them.
 extension AdmissionQueue {
     struct Place: Comparable, Sendable {
-        var arrival = 0
-        var moves = 0
-        var group = 0
-        var ticket = Ticket.max
+        var arrival, moves, group: Int
+        var ticket: Ticket
 
         static func < (lhs: Place, rhs: Place) -> Bool { lhs.arrival < rhs.arrival }
     }
@@ -28,9 +26,10 @@ extension AdmissionQueue {
 
     /// Returns the calls to consider. The oldest and the deepest go first in turns, and every 16th turn rotates among
     /// the parent paths.
-    mutating func candidates() -> [Ticket] {
-        var heads = Self.heads(of: &lines.byGroup, calls).sorted()
-        if lines.turn % 2 == 1 { heads.sort { $0.group % 8 > $1.group % 8 } }
+    mutating func candidates() -> [Place] {
+        var heads = Self.heads(of: &lines.byGroup, calls)
+        let levels = lines.turn % 2 == 1 ? 8 : 1
+        heads.sort { (-($0.group % levels), $0.arrival) < (-($1.group % levels), $1.arrival) }
         while lines.turn % 16 == 15, removedRule != .rotation, let parent = lines.rotation.first {
             if let head = lines.byParent[parent]?.first(isCurrent: { [calls] in Self.isCurrent($0, calls) }) {
                 heads.insert(head, at: 0)
@@ -38,53 +37,53 @@ extension AdmissionQueue {
             }
             lines.byParent[lines.rotation.removeFirst()] = nil
         }
-        return (shortage.map { [$0.ticket] } ?? []) + heads.lazy.map(\.ticket)
+        if let shortage { heads.insert(shortage.place, at: 0) }
+        return heads
     }
 
-    /// Changes a queued call, and puts it in the line of `lock`, or else among the candidates.
-    mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, _ change: (inout Call) -> Void) {
-        let previous = calls[ticket]?.awaitedLock
-        calls.change(ticket, change)
-        place(ticket, inLineOf: lock)
-        if shortage?.ticket == ticket { shortage = nil }
-        if let previous, previous != lock { wake(previous) }
-    }
-
-    private mutating func place(_ ticket: Ticket, inLineOf lock: Int?) {
-        calls.change(ticket) { ($0.moves, $0.awaitedLock) = ($0.moves + 1, lock ?? $0.awaitedLock) }
+    /// Puts a queued call in the line of `lock`, or else among the candidates.
+    mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
-        let place = Place(arrival: call.arrival, moves: call.moves, group: call.group, ticket: ticket)
+        calls.change(ticket) { ($0.moves, $0.awaitedLock) = ($0.moves + 1, lock ?? $0.awaitedLock) }
+        insert(call, ticket, inLineOf: lock)
+        if shortage?.place.ticket == ticket { shortage = nil }
+        if wakesNext, let previous = call.awaitedLock, previous != lock { wake(previous) }
+    }
+
+    private mutating func insert(_ call: Call, _ ticket: Ticket, inLineOf lock: Int?) {
+        let place = Place(arrival: call.arrival, moves: call.moves + 1, group: call.group, ticket: ticket)
         let isCurrent = { [calls] in Self.isCurrent($0, calls) }
         if let lock {
             return lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place, isCurrent: isCurrent)
         }
+        lines.byGroup[call.group, default: .init()].insert(place, isCurrent: isCurrent)
+        guard !call.isLate else { return }
         let parent = call.demand.path.parent.hashValue &+ call.level
         if lines.byParent[parent] == nil { lines.rotation.append(parent) }
         lines.byParent[parent, default: .init()].insert(place, isCurrent: isCurrent)
-        lines.byGroup[call.group, default: .init()].insert(place, isCurrent: isCurrent)
     }
 
     /// Records that a call is no longer queued.
     mutating func dequeue(_ call: Call, _ ticket: Ticket) {
         queuedCount -= 1
-        if shortage?.ticket == ticket { shortage = nil }
+        if shortage?.place.ticket == ticket { shortage = nil }
         if queuedCount == 0 { lines = Lines() } else if let lock = call.awaitedLock { wake(lock) }
     }
 
     /// Makes the first calls that await a lock candidates again. Each one that proceeds wakes the next.
     mutating func wake(_ lock: Int) {
-        for head in heads(awaiting: lock) { place(head.ticket, inLineOf: nil) }
+        for head in heads(awaiting: lock) { move(head.ticket, wakesNext: false) }
     }
 
     /// Wakes the calls of all locks, and drops empty lines. The driver calls this periodically.
     ///
     /// - Returns: The arrival of the oldest call that was waiting for room or for the window.
-    mutating func refresh() -> Int? {
-        let oldest = Self.heads(of: &lines.byGroup, calls).min()
+    mutating func refresh() -> Uptime? {
+        let oldest = Self.heads(of: &lines.byGroup, calls).compactMap { calls[$0.ticket]?.since }.min()
         _ = Self.heads(of: &lines.byParent, calls)
         lines.rotation = lines.rotation.filter { lines.byParent[$0] != nil }[...]
         for lock in lines.byLock.keys.sorted() { wake(lock) }
-        return oldest?.arrival
+        return oldest
     }
 
     mutating func heads(awaiting lock: Int) -> [Place] {

@@ -17,13 +17,14 @@ extension AdmissionQueue {
         return queued.sorted { $0.arrival < $1.arrival }.map(\.waiter)
     }
 
-    private var neededBytes: Int { shortage.flatMap { calls[$0.ticket]?.demand.bytes } ?? 0 }
+    private var neededBytes: Int { shortage.flatMap { calls[$0.place.ticket]?.demand.bytes } ?? 0 }
 
     /// Returns `nil` if the call is admitted, or only waits for earlier entries.
     func delay(of ticket: Ticket, _ conditions: AdmissionConditions) -> AdmissionDelay? {
         guard let call = calls[ticket], call.stage == .queued else { return nil }
-        if let lock = call.awaitedLock.flatMap({ locks[$0] }) { return .contenders(lock.count) }
-        guard let shortage, window.hasRoom || shortage.ticket == ticket else { return nil }
+        let lock = call.awaitedLock.flatMap { locks[$0] }
+        if let lock, shortage == nil || lock.waiters > 1 { return .contenders(lock.count) }
+        guard let shortage, window.hasRoom || shortage.place.ticket == ticket else { return nil }
         let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
         return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
     }
@@ -32,13 +33,14 @@ extension AdmissionQueue {
         .noRoom(usedBytes: conditions.countedBytes + reservedBytes, limit: limit, problem)
     }
 
-    func neverFitsFailure(_ demand: AdmissionDemand) -> RequestFailure {
+    func permanentFailure(of demand: AdmissionDemand) -> RequestFailure? {
         let held = demand.caller.heldBytes
+        guard demand.bytes + held > limit else { return nil }
         let detail =
             "the paths of this call's ephemeral znodes take \(demand.bytes) bytes"
             + (held > 0 ? ", and those of the caller's other locks take \(held)" : "")
             + ", but maximumEphemeralBytes is \(limit); \(ZooKeeperError.Code.ephemeralRemedy)"
-        return RequestFailure(.tooManyEphemeralNodes, detail: detail)
+        return RequestFailure(.tooManyEphemeralNodes, wasNeverSent: true, detail: detail)
     }
 
     func warning(_ conditions: AdmissionConditions) -> (message: String, metadata: Logger.Metadata) {

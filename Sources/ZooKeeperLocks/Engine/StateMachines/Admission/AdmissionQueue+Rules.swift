@@ -13,33 +13,35 @@ extension AdmissionQueue {
     /// Every entry lists its queue. A queue with this many of the session's waiters is therefore refilled in batches.
     static var longQueueLength: Int { 64 }
 
-    mutating func obstacle(for call: Call, _ ticket: Ticket, _ conditions: AdmissionConditions) -> Obstacle? {
-        if call.demand.waits, !call.demand.caller.holdsRequestedLock,
-            let lock = call.demand.locks.first(where: { mustAwait($0, call, ticket, conditions) })
+    mutating func obstacle(for call: Call, _ conditions: AdmissionConditions) -> Obstacle? {
+        let hasRoom = hasRoom(for: call, conditions)
+        // A shortage is examined after every release, which must not visit all locks of a large call.
+        if hasRoom || shortage == nil, call.demand.waits, !call.demand.caller.holdsRequestedLock,
+            let lock = call.demand.locks.first(where: { mustAwait($0, call, conditions) })
         {
             return .lock(lock)
         }
-        return hasRoom(for: call, ticket, atLevel: call.level, conditions) ? nil : .room
+        return hasRoom ? nil : .room
     }
 
     /// A call that would wait for a *busy* lock anyway stays in the client if other calls need what it would take.
-    private mutating func mustAwait(_ id: Int, _ call: Call, _ ticket: Ticket, _ conditions: AdmissionConditions)
-        -> Bool
-    {
+    private mutating func mustAwait(_ id: Int, _ call: Call, _ conditions: AdmissionConditions) -> Bool {
         let lock = locks[id] ?? Contenders()
         let isBusy = call.demand.kind == .exclusive ? lock.count > 0 : lock.exclusive + lock.waiters > 0
-        let isBehind = heads(awaiting: id).contains { $0.arrival < call.arrival && (isBusy || $0.group == call.group) }
-        if isBehind, removedRule != .lockOrder { return true }
+        for head in heads(awaiting: id) where head.arrival < call.arrival && removedRule != .lockOrder {
+            let isWriter = calls[head.ticket]?.demand.kind == .exclusive
+            if isBusy || head.group == call.group || isWriter && lock.count > 0 { return true }
+        }
         guard isBusy, removedRule != .busyLocks else { return false }
         // The holder may need the reserve.
-        if call.level > 0, !hasRoom(for: call, ticket, atLevel: 0, conditions) { return true }
+        if call.level > 0, room(after: call.demand.bytes, conditions.countedBytes) < reserve(atLevel: 0) { return true }
         // A multi-lock waits for only one of its queues to shorten, because they may never all be short at once.
         guard lock.waiters > 0, id == call.awaitedLock ?? id, removedRule != .waiterLimit else { return false }
         // A waiter sets up to three watches. Holders can do without theirs, so 1/16 is always left to waiters.
         let lacksWatches =
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
-        return lacksWatches || waitingBytes >= limit / 2 || passes(call, ticket, atLevel: call.level)
+        return lacksWatches || waitingBytes >= limit / 2 || passes(call)
             || lock.waiters >= Self.longQueueLength && isLikelyToExpire(call, awaiting: id)
     }
 
@@ -48,45 +50,38 @@ extension AdmissionQueue {
         level == Self.deepestLevel || removedRule == .reserve ? 0 : (limit / 16) >> level
     }
 
-    private func exceedsShare(_ call: Call) -> Bool {
-        call.demand.bytes > (call.level == 0 ? limit : reserve(atLevel: call.level - 1)) - reserve(atLevel: call.level)
-    }
+    func room(after bytes: Int, _ countedBytes: Int) -> Int { limit - countedBytes - reservedBytes - bytes }
 
-    /// - Parameter ignored: The size of admitted calls that are treated as absent.
-    private func fits(_ call: Call, atLevel level: Int, ignoring ignored: Int = 0, _ counted: Int) -> Bool {
-        let free = limit - counted - reservedBytes + ignored - call.demand.bytes
-        if free >= reserve(atLevel: level) { return true }
+    /// Calls that pass a shortage may hold a quarter of the reserve. Other outer calls ignore them, and so never wait
+    /// for a call that has passed them.
+    private func hasRoom(for call: Call, _ conditions: AdmissionConditions) -> Bool {
+        if passes(call), passedBytes + call.demand.bytes > shortage?.allowance ?? 0 { return false }
+        let ignored = call.level == 0 && !passes(call) ? passedBytes : 0
+        let free = room(after: call.demand.bytes, conditions.countedBytes)
+        if free + ignored >= reserve(atLevel: call.level) { return free >= 0 }
         // One call at a time may exceed the share of its level, which may be too small for it.
-        let batches = call.demand.kind == .claim && level == 0 ? counted : 0
-        return free >= 0 && bytesByLevel[level...].reduce(batches, +) <= ignored
+        let batches = call.demand.kind == .claim && call.level == 0 ? conditions.countedBytes : 0
+        return free >= 0 && bytesByLevel[call.level...].reduce(batches, +) <= ignored
     }
 
-    private func hasRoom(for call: Call, _ ticket: Ticket, atLevel level: Int, _ conditions: AdmissionConditions)
-        -> Bool
-    {
-        let counted = conditions.countedBytes
-        guard let shortage, let first = calls[shortage.ticket] else { return fits(call, atLevel: level, counted) }
-        let awaitsPassers = fits(first, atLevel: first.level, ignoring: shortage.passedBytes, counted)
-        if ticket == shortage.ticket, level == 0, call.level == 0, exceedsShare(call) {
-            // It would otherwise need an empty session, which one long-lived passer would prevent.
-            return awaitsPassers && counted + reservedBytes + call.demand.bytes <= limit
-        }
-        let mayPass = !awaitsPassers && shortage.passedBytes + call.demand.bytes <= limit / 16
-        return fits(call, atLevel: level, counted) && (mayPass || !passes(call, ticket, atLevel: level))
+    /// A nested call that fits its share will get room soon, so only deeper calls may pass it.
+    func shortage(of call: Call, at place: Place) -> Shortage {
+        let level = call.demand.bytes <= reserve(atLevel: call.level) ? call.level : 0
+        return (place, level, level > 0 ? 0 : min(limit / 64, limit - call.demand.bytes - call.demand.caller.heldBytes))
     }
 
-    /// Returns whether the call competes with one that lacks room. Deeper calls do not, since they let holders finish.
-    func passes(_ call: Call, _ ticket: Ticket, atLevel level: Int) -> Bool {
-        guard let shortage, shortage.ticket != ticket, let first = calls[shortage.ticket] else { return false }
-        return call.demand.waits && level <= (exceedsShare(first) ? 0 : first.level) && removedRule != .passingLimit
+    func passes(_ call: Call) -> Bool {
+        guard let shortage, removedRule != .passingLimit else { return false }
+        return call.demand.waits && call.level <= shortage.level && call.arrival != shortage.place.arrival
     }
 
     /// Returns whether the call would probably expire before its grant. It then goes to the back of the queue, once.
     func isLate(_ call: Call, _ conditions: AdmissionConditions) -> Bool {
         guard let timeout = call.demand.timeout, !call.isLate, removedRule != .lateCalls else { return false }
-        let remaining = timeout.end - conditions.now
-        return remaining < entryDuration * 2 && remaining * 2 < timeout.length
-            || remaining * 4 < timeout.length && call.awaitedLock.map { isLikelyToExpire(call, awaiting: $0) } == true
+        let (remaining, needed) = (timeout.end - conditions.now, entryDuration + schedulingDelay)
+        guard remaining + remaining < timeout.length else { return false }
+        return remaining < needed + needed
+            || call.awaitedLock.map { isLikelyToExpire(call, awaiting: $0) && remaining * 4 < timeout.length } == true
     }
 
     private func isLikelyToExpire(_ call: Call, awaiting lock: Int) -> Bool {

@@ -7,7 +7,7 @@ import ZooKeeper
 struct AdmissionQueue<Waiter> {
     typealias Ticket = UInt64
 
-    enum Verdict: Hashable { case admitted, queued, noRoom, neverFits }
+    enum Verdict: Hashable { case admitted, queued, noRoom }
 
     /// A claim is `counted` once the session counts its znodes. Like a `queued` call, it then reserves nothing.
     enum Stage: Comparable { case queued, entering, waiting, settled, counted }
@@ -23,9 +23,9 @@ struct AdmissionQueue<Waiter> {
         /// The lock for which the call most recently had to stay in the client.
         var awaitedLock: Int?
         var isLate = false
-        var admissionTime: Uptime?
-        /// The number of the shortage during which the call passed.
-        var passed: Int?
+        var hasPassed = false
+        /// The time of arrival, and later that of admission.
+        var since: Uptime
         /// The part of the reservation that a claim has used.
         var drawnBytes = 0
 
@@ -41,8 +41,8 @@ struct AdmissionQueue<Waiter> {
         var expiredTimeout: Duration?
     }
 
-    /// A call that lacks room, and the size of the admitted calls that have passed it.
-    typealias Shortage = (ticket: Ticket, number: Int, passedBytes: Int)
+    /// A call that lacks room. Calls up to `level` may pass it only while they hold at most `allowance` bytes.
+    typealias Shortage = (place: Place, level: Int, allowance: Int)
 
     static var deepestLevel: Int { 7 }
 
@@ -54,56 +54,58 @@ struct AdmissionQueue<Waiter> {
     var shortage: Shortage?
     var locks: [Int: Contenders] = [:]
     var window = EntryWindow()
-    /// How long the latest entry took, of those that had been queued.
+    /// How long the latest entry took. It is limited, because an outage or a large claim says little about the next.
     var entryDuration = Duration.zero
+    /// How long a task most recently waited for a thread.
+    var schedulingDelay = Duration.zero
     var lastNumber = 0
     var queuedCount = 0
     var reservedBytes = 0
     /// The room of the admitted calls that await their grant, which includes `enteringBytes`.
     var waitingBytes = 0
     var enteringBytes = 0
+    var passedBytes = 0
     var bytesByLevel = [Int](repeating: 0, count: deepestLevel + 1)
 
-    /// Adds a call. Its ticket is valid unless the verdict is `neverFits`.
+    /// Adds a call that has no ``permanentFailure(of:)``.
     ///
     /// - Parameter mayOvertake: Whether every call that was admitted earlier has already sent its requests.
     mutating func request(
-        _ demand: AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true, _ conditions: AdmissionConditions
+        _ demand: consuming AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true,
+        _ conditions: AdmissionConditions
     ) -> (ticket: Ticket, verdict: Verdict) {
-        guard demand.bytes + demand.caller.heldBytes <= limit else { return (.max, .neverFits) }
-        var call = Call(demand: demand)
-        if mayOvertake, queuedCount == 0, window.hasRoom, obstacle(for: call, .max, conditions) == nil {
+        var call = Call(demand: demand, since: conditions.now)
+        if mayOvertake, queuedCount == 0, window.hasRoom, obstacle(for: call, conditions) == nil {
             count(&call, as: .entering, conditions)
             return (calls.insert(call), .admitted)
         }
         (lastNumber, queuedCount) = (lastNumber + 1, queuedCount + 1)
-        (call.waiter, call.arrival) = (waiter, lastNumber)
+        (call.waiter, call.arrival) = (waiter, lastNumber + (call.demand.goesFirst ? .min : 0))
         let ticket = calls.insert(call)
-        move(ticket) { _ in }
+        move(ticket)
         return (ticket, .queued)
     }
 
     /// Decides on one queued call, which may only have moved. Returns `nil` if no call can proceed.
     mutating func next(_ conditions: AdmissionConditions) -> (waiter: Waiter, verdict: Verdict)? {
         guard queuedCount > 0, window.hasRoom else { return nil }
-        for ticket in candidates() {
+        for place in candidates() {
+            let ticket = place.ticket
             guard var call = calls[ticket], let waiter = call.waiter else { continue }
-            switch obstacle(for: call, ticket, conditions) {
+            switch obstacle(for: call, conditions) {
             case .room where call.demand.waits:
-                lastNumber += 1
-                shortage = shortage ?? (ticket, lastNumber, 0)
+                shortage = shortage ?? shortage(of: call, at: place)
                 continue
             case .room: return remove(ticket, conditions).map { ($0, .noRoom) }
-            case .lock(let lock): move(ticket, toLineOf: lock) { _ in }
+            case .lock(let lock): move(ticket, toLineOf: lock)
             case nil where isLate(call, conditions):
                 lastNumber += 1
-                move(ticket) { [lastNumber] in ($0.arrival, $0.isLate) = (lastNumber, true) }
+                calls.change(ticket) { [lastNumber] in ($0.arrival, $0.isLate) = (lastNumber, true) }
+                move(ticket)
             case nil:
-                if passes(call, ticket, atLevel: call.level) {
-                    call.passed = shortage?.number
-                    shortage?.passedBytes += call.demand.bytes
-                }
-                (call.waiter, call.admissionTime, lines.turn) = (nil, conditions.now, lines.turn + 1)
+                (call.waiter, call.since, call.hasPassed) = (nil, conditions.now, passes(call))
+                if call.hasPassed { passedBytes += call.demand.bytes }
+                lines.turn += 1
                 count(&call, as: .entering, conditions)
                 calls[ticket] = call
                 dequeue(call, ticket)
@@ -117,7 +119,8 @@ struct AdmissionQueue<Waiter> {
     /// Treats a queued call as nested at least this deeply, because a nested call now depends on it.
     mutating func deepen(_ ticket: Ticket, to depth: Int) {
         guard let call = calls[ticket], call.stage == .queued, call.demand.caller.depth < depth else { return }
-        move(ticket) { $0.demand.caller.depth = depth }
+        calls.change(ticket) { $0.demand.caller.depth = depth }
+        move(ticket)
     }
 
     /// Records the progress of an admitted call. Its stage never goes back.
@@ -130,7 +133,7 @@ struct AdmissionQueue<Waiter> {
     /// Removes a call that has deleted its znodes, or one that has not been admitted, whose waiter it returns.
     mutating func remove(_ ticket: Ticket, _ conditions: AdmissionConditions) -> Waiter? {
         guard var call = calls.remove(ticket) else { return nil }
-        if call.passed == shortage?.number { shortage?.passedBytes -= call.demand.bytes }
+        if call.hasPassed { passedBytes -= call.demand.bytes }
         if call.stage == .queued { dequeue(call, ticket) } else { count(&call, as: .counted, conditions) }
         return call.waiter
     }
@@ -140,9 +143,8 @@ struct AdmissionQueue<Waiter> {
     /// - Returns: The number of bytes taken from the reservation, or `nil` if there is not enough room.
     mutating func draw(_ bytes: Int, from ticket: Ticket, countedBytes: Int) -> Int? {
         guard let call = calls[ticket], call.stage == .entering else { return nil }
-        let drawn = min(bytes, call.demand.bytes - call.drawnBytes)
-        guard drawn == bytes || limit - countedBytes - reservedBytes - (bytes - drawn) >= reserve(atLevel: call.level)
-        else { return nil }
+        let (drawn, reserve) = (min(bytes, call.demand.bytes - call.drawnBytes), reserve(atLevel: call.level))
+        guard drawn == bytes || room(after: bytes - drawn, countedBytes) >= reserve else { return nil }
         calls.change(ticket) { $0.drawnBytes += drawn }
         reservedBytes -= drawn
         return drawn
@@ -159,8 +161,8 @@ struct AdmissionQueue<Waiter> {
         if entering > 0 { window.begin(weight: call.demand.weight) }
         if entering < 0 {
             window.end(weight: call.demand.weight, timeout: timeout?.length, hasBacklog: hasBacklog, conditions)
+            if queuedCount > 0 { entryDuration = min(conditions.now - call.since, .milliseconds(500)) }
         }
-        if entering < 0, let start = call.admissionTime { entryDuration = conditions.now - start }
         guard call.demand.kind != .claim else { return }
         (enteringBytes, waitingBytes) = (enteringBytes + entering * bytes, waitingBytes + waiting * bytes)
         let exclusive = call.demand.kind == .exclusive ? admitted : 0

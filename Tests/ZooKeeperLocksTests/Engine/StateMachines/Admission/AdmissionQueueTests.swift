@@ -13,10 +13,12 @@ import Testing
         var conditions = AdmissionConditions(now: .origin, sessionTimeout: .seconds(12))
 
         mutating func request(
-            _ call: Int, bytes: Int, lock: String? = nil, depth: Int = 0, waits: Bool = true, timeout: Duration? = nil
+            _ call: Int, bytes: Int, lock: String? = nil, depth: Int = 0, waits: Bool = true, timeout: Duration? = nil,
+            kind: AdmissionDemand.Kind = .exclusive, goesFirst: Bool = false
         ) {
             var demand = AdmissionDemand(
-                kind: .exclusive, path: NodePath(unchecked: "/" + (lock ?? "\(call)")), bytes: bytes, waits: waits,
+                kind: kind, path: NodePath(unchecked: "/" + (lock ?? "\(call)")), bytes: bytes, waits: waits,
+                goesFirst: goesFirst,
                 timeout: timeout.map { ($0, conditions.now + $0) }, caller: .init(depth: depth))
             demand.locks.add(demand.path.hashValue)
             let (ticket, verdict) = queue.request(demand, for: call, conditions)
@@ -47,7 +49,7 @@ import Testing
     @Test func smallCallsPassALargeOneUpToALimitAndATryIsDecidedImmediately() {
         var harness = Harness()
         for call in 1...2 { harness.request(call, bytes: 10_000) }
-        for call in 3...5 { harness.request(call, bytes: 400) }
+        for call in 3...5 { harness.request(call, bytes: 100) }
         harness.request(6, bytes: 400, waits: false)
         harness.request(7, bytes: 5_000, waits: false)
         #expect(harness.admitted == [1, 3, 4, 6] && harness.rejected == [7])
@@ -55,24 +57,31 @@ import Testing
         #expect(harness.admitted == [1, 3, 4, 6, 2, 5])
     }
 
-    @Test func passingStopsWhenOnlyThePassersAreInTheWay() {
+    @Test(arguments: [14_950, 15_500]) func longLivedPasserDoesNotBlockTheCallsThatItPassed(bytes: Int) {
         var harness = Harness()
-        harness.request(1, bytes: 10_000)
-        harness.request(2, bytes: 14_950)
-        harness.request(3, bytes: 100)
-        harness.remove(1)
+        harness.request(1, bytes: 1_000)
+        for call in 2...3 { harness.request(call, bytes: bytes) }
         harness.request(4, bytes: 100)
-        harness.remove(3)
-        #expect(harness.admitted == [1, 3, 2])
+        for call in 1...2 { harness.remove(call) }
+        #expect(harness.admitted == [1, 4, 2, 3])
     }
 
-    @Test func longLivedPasserDoesNotBlockACallThatExceedsItsShare() {
+    @Test func readersDoNotPassAWriterThatStaysInTheClient() {
         var harness = Harness()
-        harness.request(1, bytes: 100)
-        harness.request(2, bytes: 15_500)
-        harness.request(3, bytes: 100)
-        harness.remove(1)
-        #expect(harness.admitted == [1, 3, 2])
+        harness.request(0, bytes: 14_900)
+        harness.request(1, bytes: 100, lock: "a", kind: .shared)
+        harness.settle(1)
+        harness.request(2, bytes: 100, lock: "a", depth: 1)
+        harness.request(3, bytes: 100, lock: "a", depth: 2, kind: .shared)
+        #expect(harness.admitted == [0, 1])
+    }
+
+    @Test func jobPassesABacklogWhoseLocksAllHaveDifferentParents() {
+        var harness = Harness()
+        for call in 0..<1_000 { harness.request(call, bytes: 10, lock: "orders/\(call)/lock") }
+        harness.request(-1, bytes: 10, lock: "jobs/report", goesFirst: true)
+        harness.remove(0)
+        #expect(harness.admitted.last == -1)
     }
 
     @Test func longerPathGetsItsTurnInAFullSession() {
