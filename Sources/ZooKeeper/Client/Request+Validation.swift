@@ -31,28 +31,10 @@ extension Request {
 
     private static func validationError(_ operations: [Transaction.Operation], prefixLength: Int) -> ZooKeeperError? {
         var total = 0
-        func count(_ path: NodePath) { total += prefixLength + path.string.utf8.count + 64 }
         for index in operations.indices {
-            let error: ZooKeeperError?
-            switch operations[index] {
-            case .create(let path, let data, let mode, let acl):
-                count(path)
-                total += data.count + size(of: acl)
-                error =
-                    validationError(path, inTransaction: mode)
-                    ?? validationError("commit", path, data: data, mode: mode, acl: acl)
-            case .set(let path, let data, _):
-                count(path)
-                total += data.count
-                error = validationError("commit", path, data: data)
-            case .delete(let path, _):
-                count(path)
-                error = validationError("commit", deleting: path)
-            case .check(let path, _):
-                count(path)
-                error = nil
-            }
-            if var error {
+            let (size, isOrdinary) = measure(operations, at: index)
+            total += prefixLength + size + 64
+            if !isOrdinary || size > maximumDataLength, var error = validationError(operations[index]) {
                 error.failedOperation = index
                 return error
             }
@@ -65,16 +47,41 @@ extension Request {
         return nil
     }
 
+    /// Returns the size of an operation, and whether only that size could make it invalid. This takes an index, because
+    /// passing the element would copy it.
+    private static func measure(_ operations: [Transaction.Operation], at index: Int) -> (size: Int, isOrdinary: Bool) {
+        switch operations[index] {
+        case .create(let path, let data, let mode, let acl):
+            let length = path.string.utf8.count + data.count
+            return acl == .sharedOpen ? (length, isAllowedInTransaction(mode)) : (length + size(of: acl), false)
+        case .set(let path, let data, _): return (path.string.utf8.count + data.count, true)
+        case .delete(let path, _): return (path.string.utf8.count, path.string.utf8.count > 1)
+        case .check(let path, _): return (path.string.utf8.count, true)
+        }
+    }
+
+    private static func validationError(_ operation: Transaction.Operation) -> ZooKeeperError? {
+        switch operation {
+        case .create(let path, let data, let mode, let acl):
+            guard isAllowedInTransaction(mode) else {
+                return ZooKeeperError(
+                    .unimplemented, operation: "commit", path: path,
+                    detail: "the C client cannot create container or TTL znodes in a transaction: "
+                        + "create the znode in a separate request")
+            }
+            return validationError("commit", path, data: data, mode: mode, acl: acl)
+        case .set(let path, let data, _): return validationError("commit", path, data: data)
+        case .delete(let path, _): return validationError("commit", deleting: path)
+        case .check: return nil
+        }
+    }
+
     /// Rejects modes that would crash the process. For these modes the server's response includes a `Stat` after the
     /// path, which the C client misreads as the next result.
-    private static func validationError(_ path: NodePath, inTransaction mode: CreateMode) -> ZooKeeperError? {
+    private static func isAllowedInTransaction(_ mode: CreateMode) -> Bool {
         switch mode {
-        case .persistent, .persistentSequential, .ephemeral, .ephemeralSequential: nil
-        case .container, .persistentWithTTL, .persistentSequentialWithTTL:
-            ZooKeeperError(
-                .unimplemented, operation: "commit", path: path,
-                detail: "the C client cannot create container or TTL znodes in a transaction: "
-                    + "create the znode in a separate request")
+        case .persistent, .persistentSequential, .ephemeral, .ephemeralSequential: true
+        case .container, .persistentWithTTL, .persistentSequentialWithTTL: false
         }
     }
 

@@ -68,10 +68,8 @@
     /// Removes and returns all values that meet `condition`.
     @inlinable package mutating func removeAll(where condition: (Value) -> Bool = { _ in true }) -> [Value] {
         var removed: [Value] = []
-        for index in slots.indices {
-            guard let value = slots[index].value, condition(value) else { continue }
-            removed.append(value)
-            slots[index].value = nil
+        for index in slots.indices where slots[index].value.map(condition) ?? false {
+            if let value = slots[index].value.take() { removed.append(value) }
             release(index)
         }
         return removed

@@ -52,9 +52,9 @@ extension BodyRunner {
     ) async throws -> sending R {
         // The task is awaited on every path, so the body does not outlive this call.
         try await withoutActuallyEscaping(body) { body in
-            var result: R?
-            // One variable, because each that the task captures needs an allocation.
-            var progress: (hasBegun: Bool, lost: LockError?) = (false, nil)
+            // One variable, because each that the task captures needs an allocation. A closure holds the result,
+            // because an `R?` would need a lookup of its type metadata in both tasks.
+            var progress: (hasBegun: Bool, lost: LockError?, result: (() -> R)?) = (false, nil, nil)
             let span = LockSpan.start("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
             let stop = addStopHandler { running.cancel() }
@@ -70,10 +70,12 @@ extension BodyRunner {
                     defer { running.end() }
                     // The caller's actor may be busy, so the lock may be lost before the body begins or after it has
                     // ended.
-                    if let lost = lossError(.running) { return progress = (false, lost) }
+                    if let lost = lossError(.running) { return progress.lost = lost }
                     // The body ends here, but nested scopes that joined the lease may still be running.
-                    defer { progress = (true, lossError(scope == nil ? .ended : .running)) }
-                    result = try await body(self)
+                    defer { progress.lost = lossError(scope == nil ? .ended : .running) }
+                    progress.hasBegun = true
+                    let result = try await body(self)
+                    progress.result = { result }
                 }
             }
             let ended = await withTaskCancellationHandler {
@@ -96,12 +98,12 @@ extension BodyRunner {
             }
             removeStopHandler(stop)
             span?.end(ended.hasOwnError ? ended.error : progress.lost)
-            await release(after: !progress.hasBegun ? .notStarted : result == nil ? .failed : .finished)
+            await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
             if let lost = progress.lost, !ended.hasOwnError { throw lost }
             try ended.get()
-            guard let result else { throw LockError.cancelled(path) }
-            return result
+            guard let result = progress.result else { throw LockError.cancelled(path) }
+            return result()
         }
     }
 }

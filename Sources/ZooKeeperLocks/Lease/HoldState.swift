@@ -15,7 +15,8 @@ struct HoldState<Event: HoldEvent>: Sendable {
     private(set) var isReleased = false
     var bodyStage = BodyStage.notStarted
     /// The latest sticky event, which is replayed to listeners that are added later.
-    private(set) var stickyEvent: Event?
+    var stickyEvent: Event? { stickyStorage.wrappedValue }
+    private var stickyStorage = Boxed<Event>.absent
     private var streams: [Int: Stream] = [:]
     private var lossHandlers = SmallDictionary<Int, LossHandler>()
     private var releaseHandlers: [(key: Int, handler: @Sendable () -> Void)] = []
@@ -24,8 +25,10 @@ struct HoldState<Event: HoldEvent>: Sendable {
     /// Set while the resource is held, until it is lost or released.
     var hold: ObservedHold?
 
+    init() {}
+
     /// - Parameter stickyEvent: A sticky event that occurred before the grant.
-    init(stickyEvent: Event? = nil) { self.stickyEvent = stickyEvent }
+    init(stickyEvent: Event?) { stickyStorage.wrappedValue = stickyEvent }
 
     // MARK: Listeners
 
@@ -65,7 +68,7 @@ struct HoldState<Event: HoldEvent>: Sendable {
 
     /// Stores `event` if it is sticky, and returns the streams to send it to.
     mutating func record(_ event: Event) -> [Stream] {
-        if event.isSticky { stickyEvent = event }
+        if event.isSticky { stickyStorage.wrappedValue = event }
         return Array(streams.values)
     }
 

@@ -25,7 +25,7 @@ extension Contender: LeaseHolder {
     func currentLoss(_ stage: BodyStage?) -> LossReason? {
         let (loss, isReleased, session) = state.withLock { state in
             if let stage { state.holdState.bodyStage = stage }
-            return (state.holdState.loss, state.holdState.isReleased, state.session)
+            return (state.holdState.loss, state.holdState.isReleased, state.grant?.session)
         }
         if loss != nil || isReleased { return loss }
         // Check the common case first, because this method runs in inner loops and on every turn within the process.
@@ -81,7 +81,7 @@ extension Contender: LeaseHolder {
     }
 
     /// The session that the lease depends on.
-    var session: Session? { state.withLock { $0.session } }
+    var session: Session? { state.withLock { $0.grant?.session } }
 
     /// The znode with which the contender holds the lock.
     var node: NodePath { state.withLock { $0.grant?.own }.map { path.appending(unchecked: $0.name) } ?? path }

@@ -10,8 +10,7 @@ final class Contender: Sendable {
     /// The outcome of the wait.
     enum Outcome: Sendable {
         case granted(Grant)
-        // Indirect because every contender reserves space for its outcome, and very few exit without the lock.
-        indirect case exited(ExitInfo)
+        case exited(ExitInfo)
     }
 
     struct Grant: Sendable {
@@ -27,12 +26,19 @@ final class Contender: Sendable {
     }
 
     /// The reason why a contender exited without the lock, and the path that the reason applies to.
-    struct ExitInfo: Sendable {
-        var reason: QueueMachine.ExitReason
-        var ahead: QueueView.Ahead?
-        var path: NodePath
+    ///
+    /// This is a class because every contender reserves space for it, and very few exit without the lock.
+    final class ExitInfo: Sendable {
+        let reason: QueueMachine.ExitReason
+        let ahead: QueueView.Ahead?
+        let path: NodePath
         /// Why a contender that timed out was still waiting in the client.
-        var admissionDelay: AdmissionDelay?
+        let admissionDelay: AdmissionDelay?
+
+        init(reason: QueueMachine.ExitReason, ahead: QueueView.Ahead?, path: NodePath, admissionDelay: AdmissionDelay?)
+        {
+            (self.reason, self.ahead, self.path, self.admissionDelay) = (reason, ahead, path, admissionDelay)
+        }
     }
 
     /// A successor in the same session can be granted the lock before the holder's znode is deleted. A guarded
@@ -47,9 +53,9 @@ final class Contender: Sendable {
         /// Ends the wait when the timeout expires.
         var timer: TimerThread.ID?
         var timeout: AdmissionDemand.Timeout?
-        var outcome: Outcome?
-        /// The session of the grant. The checks of a lease read it often, and would otherwise copy the whole outcome.
-        var session: Session?
+        // At most one of these is set. Reading any part of an `Outcome` would copy all of it.
+        var grant: Grant?
+        var exitInfo: ExitInfo?
         var holdState = HoldState<LeaseEvent>()
         var downgrade: Promise<Result<Void, RequestFailure>>?
         /// The callers that are waiting for the release.
@@ -60,7 +66,7 @@ final class Contender: Sendable {
         /// Set if the lock was released after its lease had expired. The session's lease may be extended again.
         var expiredAt: Uptime?
 
-        var grant: Grant? { if case .granted(let grant) = outcome { grant } else { nil } }
+        var hasOutcome: Bool { grant != nil || exitInfo != nil }
     }
 
     /// A notification from a shared contender to the tasks of the process that share it.
@@ -109,7 +115,7 @@ final class Contender: Sendable {
     @inline(never) func wait(_ waiter: UnsafeContinuation<Void, Never>, within timeout: Duration?) {
         let limit = timeout == .zero ? client.configuration.requestTimeout : timeout
         let hasOutcome = state.withLock { state in
-            guard state.outcome == nil else { return true }
+            guard !state.hasOutcome else { return true }
             state.waiter = waiter
             return false
         }
@@ -124,7 +130,7 @@ final class Contender: Sendable {
         let timer = TimerThread.shared.schedule(at: end) { [self] in abandonWait(.timedOut) }
         let hasOutcome = state.withLock { state in
             (state.timer, state.timeout) = (timer, (limit.bounded, Uptime(end)))
-            return state.outcome != nil
+            return state.hasOutcome
         }
         if hasOutcome { TimerThread.shared.cancel(timer) }
     }
@@ -148,9 +154,11 @@ final class Contender: Sendable {
     func finishWait(_ outcome: Outcome) -> UnsafeContinuation<Void, Never>? {
         let (isFirst, waiter, timer) = state.withLock {
             state -> (Bool, UnsafeContinuation<Void, Never>?, TimerThread.ID?) in
-            guard state.outcome == nil else { return (false, nil, nil) }
-            state.outcome = outcome
-            if case .granted(let grant) = outcome { state.session = grant.session }
+            guard !state.hasOutcome else { return (false, nil, nil) }
+            switch outcome {
+            case .granted(let grant): state.grant = grant
+            case .exited(let exitInfo): state.exitInfo = exitInfo
+            }
             defer { (state.waiter, state.timer) = (nil, nil) }
             return (true, state.waiter, state.timer)
         }
@@ -170,14 +178,12 @@ final class Contender: Sendable {
 
     /// Returns the lease, or `nil` if the lock was not granted.
     @inline(never) func lease(file: String, line: Int) -> Lease? {
-        guard let grant = state.withLock({ $0.grant }) else { return nil }
-        return Lease(of: self, token: FencingToken(rawValue: grant.own.czxid), file: file, line: line)
+        guard let czxid = state.withLock({ $0.grant?.own.czxid }) else { return nil }
+        return Lease(of: self, token: FencingToken(rawValue: czxid), file: file, line: line)
     }
 
     /// The reason why the contender exited without the lock, or `nil` if it has not done so.
-    var exitInfo: ExitInfo? {
-        if case .exited(let departed) = state.withLock({ $0.outcome }) { departed } else { nil }
-    }
+    var exitInfo: ExitInfo? { state.withLock { $0.exitInfo } }
 
     /// Returns the error for a wait that did not acquire the lock.
     @inline(never) func error() async -> LockError {
@@ -240,7 +246,7 @@ final class Contender: Sendable {
         let promise = state.withLock { state in
             if case .success(let own) = result, var grant = state.grant {
                 (grant.own, grant.claim) = (own, .read)
-                state.outcome = .granted(grant)
+                state.grant = grant
             }
             defer { state.downgrade = nil }
             return state.downgrade

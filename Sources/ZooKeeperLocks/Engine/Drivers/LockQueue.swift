@@ -8,6 +8,8 @@ final class LockQueue: Sendable {
     static let reservedNameLength = 128
 
     let path: NodePath
+    /// The hash value of `path`, which each acquire needs several times.
+    let pathHash: Int
     let client: ZooKeeperClient
     let configuration: QueueConfiguration
     let policy: QueuePolicy
@@ -28,7 +30,7 @@ final class LockQueue: Sendable {
                 .invalidArgument, operation: operation, path: path,
                 detail: "a \(operation) requires strict fairness: only an exclusive lock supports perProcess")
         }
-        self.path = path
+        (self.path, pathHash) = (path, path.hashValue)
         self.client = client
         self.configuration = configuration
         self.policy = policy
@@ -38,7 +40,7 @@ final class LockQueue: Sendable {
 
     /// Creates a copy of `other` with a different policy.
     init(_ other: LockQueue, policy: QueuePolicy) {
-        path = other.path
+        (path, pathHash) = (other.path, other.pathHash)
         client = other.client
         configuration = other.configuration
         metrics = other.metrics
@@ -48,7 +50,7 @@ final class LockQueue: Sendable {
 
     /// Creates the queue of one key from that of its keyed lock, whose settings have been validated for every key.
     init(_ other: LockQueue, keyPath: NodePath) {
-        (path, client, configuration) = (keyPath, other.client, other.configuration)
+        (path, pathHash, client, configuration) = (keyPath, keyPath.hashValue, other.client, other.configuration)
         (policy, parentData) = (other.policy, other.parentData)
         metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
     }
@@ -56,7 +58,7 @@ final class LockQueue: Sendable {
     private init(_ other: LockQueue, label: String) {
         var configuration = other.configuration
         configuration.label = label
-        (path, client, self.configuration) = (other.path, other.client, configuration)
+        (path, pathHash, client, self.configuration) = (other.path, other.pathHash, other.client, configuration)
         (policy, parentData, metrics) = (other.policy, other.parentData, other.metrics)
     }
 
@@ -79,19 +81,21 @@ final class LockQueue: Sendable {
     /// Enters `contender` into its queues and waits for the lease.
     func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
         let wait = ObservedWait(self)
-        // A closure that captures only one reference needs no allocation.
-        let (endedByService, enclosingLoss) = (plan.endsWithService ? contender : nil, plan.enclosingLoss)
+        // A closure that captures only one reference, which is not optional, needs no allocation.
+        var onShutdown: @Sendable () -> Void = {}
+        if plan.endsWithService {
+            onShutdown = { TimerThread.shared.schedule(at: .now) { contender.abandonWait(.shuttingDown) } }
+        }
+        let enclosingLoss = plan.enclosingLoss
         enclosingLoss?.observe { contender.driver.cleanupTimedOut() }
         plan.exemptionExpiry?.observe { contender.abandonWait(.shuttingDown) }
-        await ServiceShutdown.observe {
+        await ServiceShutdown.observeDirectly(onShutdown: onShutdown) {
             await withTaskCancellationHandler {
                 await withUnsafeContinuation { contender.wait($0, within: plan.timeout) }
             } onCancel: {
                 contender.abandonWait(.cancelled)
                 enclosingLoss?.notifyAgain()
             }
-        } onShutdown: {
-            endedByService?.abandonWait(.shuttingDown)
         }
         plan.end()
         if let lease = contender.lease(file: file, line: line) {

@@ -72,7 +72,7 @@ extension MachineDriver {
         func performActions() {
             // Removing the actions one by one moves them, whereas iterating would copy each.
             if actions.count > 1 { actions.withUnsafeMutableBufferPointer { $0.reverse() } }
-            while let action = actions.popLast() { perform(action, of: entry) }
+            while !actions.isEmpty { perform(actions.removeLast(), of: entry) }
         }
         // Add subscriptions before performing the actions, because one of the actions may be the grant. Clear them
         // after the actions, so that clearing does not delay the next contender.

@@ -20,6 +20,7 @@ protocol MachineDriver: ContenderDriver, AdmissionWaiter {
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
 
     func path(ofQueue queue: Int) -> NodePath
+    func pathHash(ofQueue queue: Int) -> Int
 
     /// Returns whether the znode with this name belongs to the contender.
     func owns(_ name: String) -> Bool
@@ -35,7 +36,7 @@ protocol MachineDriver: ContenderDriver, AdmissionWaiter {
         _ subscriptions: Machine.Subscriptions, replacing old: Machine.Subscriptions, of entry: Entry)
 
     /// - Parameter entry: The current entry; `nil` before the contender first enters the queue.
-    func perform(_ action: Machine.Action, of entry: Entry?)
+    func perform(_ action: consuming Machine.Action, of entry: Entry?)
 }
 
 extension MachineDriver {
@@ -43,6 +44,8 @@ extension MachineDriver {
     var configuration: QueueConfiguration { lockQueue.configuration }
     /// The deadline for a request that is sent now.
     var deadline: ContinuousClock.Instant { .now + client.configuration.requestTimeout }
+
+    func pathHash(ofQueue queue: Int) -> Int { path(ofQueue: queue).hashValue }
 }
 
 struct DriverCore<Driver: MachineDriver>: Sendable {

@@ -26,20 +26,22 @@ extension Owner {
         else { return nil }
         let time = milliseconds
         guard time >= 0 else { return nil }
-        var record: [UInt8] = []
         // The field names, the punctuation and the time take at most 64 bytes.
-        record.reserveCapacity(64 + hostField.count + pidField.count + (label?.utf8.count ?? 0))
-        record.append(#"{"entered":"#)
-        record.append(digitsOf: time)
-        record += hostField
-        if let label {
-            record.append(#","label":""#)
-            record += label.utf8
-            record.append("\"")
+        let capacity = 64 + hostField.count + pidField.count + (label?.utf8.count ?? 0)
+        return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: capacity) { buffer -> [UInt8] in
+            var record = ByteWriter(buffer: buffer)
+            record.append(#"{"entered":"#)
+            record.append(digitsOf: time.magnitude)
+            hostField.withUnsafeBufferPointer { record.append($0) }
+            if let label {
+                record.append(#","label":""#)
+                label.withBytes { record.append($0) }
+                record.append("\"")
+            }
+            pidField.withUnsafeBufferPointer { record.append($0) }
+            record.append(takesTurns ? #","takesTurns":true}"# : "}")
+            return Array(UnsafeBufferPointer(rebasing: buffer[..<record.count]))
         }
-        record += pidField
-        record.append(takesTurns ? #","takesTurns":true}"# : "}")
-        return record
     }
 
     /// Returns the data that a contender writes into its znode.
@@ -48,9 +50,13 @@ extension Owner {
     static func record(
         _ configuration: QueueConfiguration, takesTurns: Bool = false, holding nodes: [NodePath]? = nil
     ) -> [UInt8] {
-        let plain = configuration.payload == nil ? plainRecord(label: configuration.label, takesTurns: takesTurns) : nil
-        var record =
-            plain ?? current(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns).data
+        record(label: configuration.label, payload: configuration.payload, takesTurns: takesTurns, holding: nodes)
+    }
+
+    /// Returns the same data from the two settings that it depends on, which saves a copy of the configuration.
+    static func record(label: String?, payload: [UInt8]?, takesTurns: Bool, holding nodes: [NodePath]?) -> [UInt8] {
+        let plain = payload == nil ? plainRecord(label: label, takesTurns: takesTurns) : nil
+        var record = plain ?? current(label: label, payload: payload, takesTurns: takesTurns).data
         if let nodes { add(nodes, to: &record) }
         return record
     }
@@ -75,19 +81,26 @@ extension Owner {
     }
 }
 
-extension [UInt8] {
-    fileprivate mutating func append(_ text: StaticString) { text.withUTF8Buffer { append(contentsOf: $0) } }
+/// Fills a buffer that is known to be large enough, which is much cheaper than appending to an array.
+private struct ByteWriter {
+    let buffer: UnsafeMutableBufferPointer<UInt8>
+    var count = 0
 
-    /// Appends a number that is not negative.
-    fileprivate mutating func append(digitsOf number: Int64) {
+    mutating func append(_ bytes: UnsafeBufferPointer<UInt8>) {
+        count = buffer[count...].initialize(fromContentsOf: bytes)
+    }
+
+    mutating func append(_ text: StaticString) { text.withUTF8Buffer { append($0) } }
+
+    mutating func append(digitsOf number: UInt64) {
         withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 20) { digits in
-            var (start, rest) = (digits.count, number.magnitude)
+            var (start, rest) = (digits.count, number)
             repeat {
                 start -= 1
                 digits.initializeElement(at: start, to: UInt8(ascii: "0") + UInt8(rest % 10))
                 rest /= 10
             } while rest > 0
-            append(contentsOf: UnsafeBufferPointer(rebasing: digits[start...]))
+            append(UnsafeBufferPointer(rebasing: digits[start...]))
         }
     }
 }

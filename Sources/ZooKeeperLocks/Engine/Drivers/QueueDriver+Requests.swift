@@ -51,7 +51,9 @@ extension QueueDriver {
     }
 
     private func create(_ prefix: String, _ entry: Entry) {
-        let record = Owner.record(lockQueue.configuration, takesTurns: takesTurns, holding: nested?.holding)
+        let record = Owner.record(
+            label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
+            holding: nested?.holding)
         let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }

@@ -66,6 +66,7 @@ final class QueueDriver: MachineDriver {
     // MARK: MachineDriver
 
     func path(ofQueue queue: Int) -> NodePath { path }
+    func pathHash(ofQueue queue: Int) -> Int { lockQueue.pathHash }
     func owns(_ name: String) -> Bool { withCore { $0.machine.isOwn(name) } }
 
     func defersWatch(on name: String) -> Bool {
@@ -78,7 +79,7 @@ final class QueueDriver: MachineDriver {
     func expectsEmptyQueue(in services: SessionServices) -> Bool {
         switch QueueAccess.Predictor(lockQueue.policy) {
         case .fastPath: services.fastPaths.expectsEmptyQueue(at: path)
-        case .keyTable: services.keys.table.withLock { $0.expectsMissingPath(path) }
+        case .keyTable: services.keys.table.withLock { $0.expectsMissingPath(path, hash: lockQueue.pathHash) }
         }
     }
 
@@ -113,8 +114,13 @@ final class QueueDriver: MachineDriver {
         }
     }
 
-    func perform(_ action: QueueMachine.Action, of entry: Entry?) {
-        switch action {
+    func perform(_ action: consuming QueueMachine.Action, of entry: Entry?) {
+        // Each branch consumes the action. Using it again inside the switch would copy it.
+        if action.isRequest {
+            if let request = QueueMachine.QueueRequest(consume action), let entry { send(request, entry) }
+            return
+        }
+        switch consume action {
         case .notifyPosition(let own, let view):
             onPosition?(position(own, view, in: path))
             settleIfWaiting(view)
@@ -140,9 +146,9 @@ final class QueueDriver: MachineDriver {
         case .pause(let length, let step): pause(length, of: entry, .paused(step: step))
         case .yield(let own): prepareHandoff(of: own, entry)
         case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
-            .readNode,
-            .delete:
-            if let entry, let request = QueueMachine.QueueRequest(action) { send(request, entry) }
+            .readNode, .delete:
+            // Requests have been sent above.
+            break
         case .positionLost:
             // This action occurs only when the machine handles one queue of a ``MultiLockMachine``.
             break

@@ -15,7 +15,7 @@ extension MachineDriver {
         let expectsPaths = entry.services.keys.table.withLock { table in
             var expectsPaths = true
             for queue in 0..<queueCount {
-                let (id, expectsPath) = table.join(path(ofQueue: queue))
+                let (id, expectsPath) = table.join(path(ofQueue: queue), hash: pathHash(ofQueue: queue))
                 ids.add(id)
                 expectsPaths = expectsPaths && expectsPath
             }

@@ -70,16 +70,19 @@ struct KeyTable: Sendable {
     func isInUse(_ path: NodePath) -> Bool { ids[path.hashValue] != nil }
 
     /// Returns whether a new contender should create the path in the transaction that creates its znode.
-    func expectsMissingPath(_ path: NodePath) -> Bool {
-        !isInUse(path) && (contended.isEmpty || !contended.contains(path))
+    ///
+    /// - Parameter hash: The hash value of `path`, if the caller already has it.
+    func expectsMissingPath(_ path: NodePath, hash: Int? = nil) -> Bool {
+        ids[hash ?? path.hashValue] == nil && (contended.isEmpty || !contended.contains(path))
     }
 
     /// Records a new contender.
     ///
+    /// - Parameter hash: The hash value of `path`, if the caller already has it.
     /// - Returns: The key, and whether its path is expected to exist when the contender's entry reaches the server.
-    mutating func join(_ path: NodePath) -> (id: KeyID, expectsPath: Bool) {
+    mutating func join(_ path: NodePath, hash: Int? = nil) -> (id: KeyID, expectsPath: Bool) {
         // Most keys are new, so assume that and search the dictionary only once.
-        let (hash, spare) = (path.hashValue, free.last ?? KeyID(index: keys.count))
+        let (hash, spare) = (hash ?? path.hashValue, free.last ?? KeyID(index: keys.count))
         guard let id = ids.updateValue(spare, forKey: hash) else {
             let key = Key(path: path, hash: hash, contenders: 1)
             if free.popLast() == nil { keys.append(key) } else { keys[spare.index] = key }

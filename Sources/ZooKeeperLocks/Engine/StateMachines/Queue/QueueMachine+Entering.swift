@@ -33,7 +33,7 @@ extension QueueMachine {
     }
 
     mutating func created(_ result: Result<OwnNode, RequestFailure>, _ isFirst: Bool) {
-        guard case .entering(_, let listed) = phase else { return }
+        guard case .entering = phase else { return }
         if expectsEmptyQueue, exitReason != nil, case .success(let own) = result {
             refreshPosition()
             return leave(own)
@@ -43,6 +43,8 @@ extension QueueMachine {
         {
             return grantAsOnlyContender(own, name)
         }
+        // The listing is bound only now, because that copies the phase.
+        guard case .entering(_, let listed) = phase else { return }
         transition(to: .entering(created: result, listed: expectsEmptyQueue ? listing(after: result) : listed))
         handleCreateResult()
     }

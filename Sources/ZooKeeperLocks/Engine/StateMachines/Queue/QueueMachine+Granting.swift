@@ -26,7 +26,7 @@ extension QueueMachine {
         transition(to: .held(own, isLost: false))
         actions.append(.grant(own))
         notifyOfRevocation(own)
-        requestMissingWatches()
+        watchHeldNode(own)
     }
 
     /// Handles the result of the quorum write, and grants the lock if the write made the lease valid.

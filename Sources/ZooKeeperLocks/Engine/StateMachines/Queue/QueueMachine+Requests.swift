@@ -74,6 +74,20 @@ extension QueueMachine {
     }
 }
 
+extension QueueMachine.Action {
+    /// Whether the action corresponds to a ``QueueMachine/QueueRequest``.
+    var isRequest: Bool {
+        switch self {
+        case .create, .list, .listAndWatch, .createParents, .watch, .readParent, .touch, .replace, .verify, .flush,
+            .readNode, .delete:
+            true
+        case .pause, .notifyPosition, .grant, .lose, .notifyRevocation, .yield, .notifyDowngrade, .reportExit,
+            .awaitSession, .abandonCreate, .reportOrphan, .reportTouchFailure, .positionLost, .end:
+            false
+        }
+    }
+}
+
 extension QueueMachine.QueueRequest {
     /// Returns the ZooKeeper request to send.
     ///

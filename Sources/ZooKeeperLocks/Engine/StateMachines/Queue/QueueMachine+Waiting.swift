@@ -64,12 +64,16 @@ extension QueueMachine {
             // A semaphore lists the queue after every change, and that listing also shows whether our znode exists.
             if !policy.isSemaphore { watch(wait.own.name) }
             if let second = wait.secondPredecessor { watch(second.string) }
-        case .held(let own, isLost: false):
-            // Wait until the touch has completed, so that our own write does not trigger the watch.
-            if touch == nil { watch(own.name) }
+        case .held(let own, isLost: false): watchHeldNode(own)
         default:
             break
         }
+    }
+
+    /// Requests the only watch that a holder needs, unless it has been requested already.
+    mutating func watchHeldNode(_ own: OwnNode) {
+        // Wait until the touch has completed, so that our own write does not trigger the watch.
+        if isConnected, touch == nil { watch(own.name) }
     }
 
     private mutating func watch(_ name: String) {

@@ -458,13 +458,13 @@ extension QueueMachine {
         case yield(OwnNode)
         /// Wait, and then send the `paused` event.
         case pause(Pause, step: Int)
-        // Indirect, because this case is several times larger than the others.
+        // The large cases are indirect, so that the common ones are cheap to store and move.
         indirect case notifyPosition(OwnNode, QueueView)
         case grant(OwnNode)
         /// Notify the holder that its lease has ended without a release.
         case lose(LossReason)
         /// Notify the holder of a revocation request.
-        case notifyRevocation(RevocationRequest)
+        indirect case notifyRevocation(RevocationRequest)
         /// Resume the callers that wait for the acquire or the release.
         case reportExit(ExitReason, QueueView.Ahead?)
         /// The session has ended. Send the `enter` event again in the next session.
@@ -473,10 +473,10 @@ extension QueueMachine {
         /// this one.
         case positionLost
         /// Report a znode that could not be deleted. It remains until the session ends.
-        case reportOrphan(String, RequestFailure)
+        indirect case reportOrphan(String, RequestFailure)
         /// Report that the contender's znode could not be written to, which means that later waiters will be slow to
         /// notice free permits.
-        case reportTouchFailure(String, RequestFailure)
+        indirect case reportTouchFailure(String, RequestFailure)
         /// The contender has finished, and there is nothing left to clean up.
         case end
     }
