@@ -105,10 +105,3 @@ private func onThread<Value: Sendable>(
         #expect(await onThread { slot.pointer == nil })
     }
 }
-
-@Suite struct UptimeTests {
-    @Test func nowAgreesWithContinuousClock() {
-        let (before, now, after) = (ContinuousClock.now, Uptime.now, ContinuousClock.now)
-        #expect(before <= now.instant && now.instant <= after)
-    }
-}

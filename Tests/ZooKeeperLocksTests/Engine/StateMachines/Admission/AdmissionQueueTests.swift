@@ -98,6 +98,7 @@ import Testing
         harness.request(1, bytes: 100, lock: "a", timeout: .seconds(10))
         harness.request(2, bytes: 100, lock: "a", timeout: .seconds(12))
         harness.request(3, bytes: 100, lock: "a")
+        harness.settle(0)
         harness.queue.entryDuration = .seconds(1)
         harness.conditions.now = .origin + .seconds(9)
         harness.remove(0)
