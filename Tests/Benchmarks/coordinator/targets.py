@@ -56,9 +56,9 @@ ALL["W12-hot"] = {"ours-unkeyed": Target(1, at_least=True)}
 # What is nearly the same on every machine, and may not grow unnoticed: a tenth more than the most that was measured.
 GUARDED = {
     "W9": ("allocations for an acquire and release of a free lock", 57),
-    "W9-instructions": ("instructions for the same", 98_000),
+    "W9-instructions": ("instructions for the same", 93_000),
     "W9-contended": ("instructions, of eight sessions on one lock", 300_000),
-    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 124_000),
+    "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 112_000),
     "W9-keys-allocations": ("allocations for the same", 54),
     "W9-idle": ("instructions for withLock on an idle lock", 130_000),
     "W9-handover": ("instructions for a place in a queue and its handover", 345_000),

@@ -100,7 +100,7 @@ extension SimulationTests {
                 return (load.grantCount(in: 3_000..<6_000), load.queueLengths[3_000...].reduce(0, max))
             }
             #expect(grants >= 990)
-            #expect(longest <= AdmissionQueue<Int>.longQueueLength + 1)
+            #expect(longest <= 9)
         }
     }
 }

@@ -31,7 +31,7 @@ extension MachineDriver {
             waits: !onlyIfAvailable, goesFirst: configuration.recipe.isLongRunning)
         for queue in 0..<queueCount {
             let path = path(ofQueue: queue)
-            demand.locks.add(path.hashValue)
+            demand.locks.add(pathHash(ofQueue: queue))
             demand.bytes += session.ephemeralSize(of: path) + 1 + nameLength
         }
         let recordSize = (configuration.payload?.count ?? 0) + (configuration.label?.utf8.count ?? 0)

@@ -82,6 +82,7 @@ extension AdmissionQueue {
         let oldest = Self.heads(of: &lines.byGroup, calls).compactMap { calls[$0.ticket]?.since }.min()
         _ = Self.heads(of: &lines.byParent, calls)
         lines.rotation = lines.rotation.filter { lines.byParent[$0] != nil }[...]
+        locks = locks.filter { $0.value.count > 0 || lines.byLock[$0.key] != nil }
         for lock in lines.byLock.keys.sorted() { wake(lock) }
         return oldest
     }

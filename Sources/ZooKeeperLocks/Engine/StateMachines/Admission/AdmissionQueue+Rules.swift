@@ -2,7 +2,7 @@ import ZooKeeper
 
 /// Decides from the current counts whether a call may enter.
 ///
-/// Nested calls cannot deadlock if each fits the share of its level. The deepest call that lacks room finds its share
+/// Nested calls cannot deadlock if each fits half the share of its level. The deepest call that lacks room finds its share
 /// taken by calls that are at least as deep. Their locks were not busy, so they hold them, and can be waiting only for
 /// deeper calls, which have room. `Overload.md` lists the cases in which this argument does not hold.
 extension AdmissionQueue {
@@ -42,7 +42,7 @@ extension AdmissionQueue {
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
         return lacksWatches || waitingBytes >= limit / 2 || passes(call)
-            || lock.waiters >= Self.longQueueLength && isLikelyToExpire(call, awaiting: id)
+            || lock.waiters >= 8 && isLikelyToExpire(call, awaiting: id)
     }
 
     /// Returns the room that calls at this level leave free for more deeply nested ones.
@@ -55,9 +55,12 @@ extension AdmissionQueue {
     /// Calls that pass a shortage may hold a quarter of the reserve. Other outer calls ignore them, and so never wait
     /// for a call that has passed them.
     private func hasRoom(for call: Call, _ conditions: AdmissionConditions) -> Bool {
+        let free = room(after: call.demand.bytes, conditions.countedBytes)
+        // Outer calls also get that much if nested calls fill the session, as those of a leader can.
+        let outerBytes = bytesByLevel[0] + conditions.countedBytes + call.demand.bytes
+        if call.level == 0, outerBytes <= limit / 64, free >= limit / 64, bytesByLevel[1] > 0 { return true }
         if passes(call), passedBytes + call.demand.bytes > shortage?.allowance ?? 0 { return false }
         let ignored = call.level == 0 && !passes(call) ? passedBytes : 0
-        let free = room(after: call.demand.bytes, conditions.countedBytes)
         if free + ignored >= reserve(atLevel: call.level) { return free >= 0 }
         // One call at a time may exceed the share of its level, which may be too small for it.
         let batches = call.demand.kind == .claim && call.level == 0 ? conditions.countedBytes : 0
@@ -85,7 +88,6 @@ extension AdmissionQueue {
     }
 
     private func isLikelyToExpire(_ call: Call, awaiting lock: Int) -> Bool {
-        guard let timeout = call.demand.timeout, let expired = locks[lock]?.expiredTimeout else { return false }
-        return timeout.length < expired * 2
+        call.demand.timeout.map { $0.length < (locks[lock]?.expiredTimeout ?? .zero) * 2 } ?? false
     }
 }

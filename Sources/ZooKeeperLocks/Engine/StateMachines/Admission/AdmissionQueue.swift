@@ -67,9 +67,7 @@ struct AdmissionQueue<Waiter> {
     var passedBytes = 0
     var bytesByLevel = [Int](repeating: 0, count: deepestLevel + 1)
 
-    /// Adds a call that has no ``permanentFailure(of:)``.
-    ///
-    /// - Parameter mayOvertake: Whether every call that was admitted earlier has already sent its requests.
+    /// Adds a call that can fit. Pass `mayOvertake` only if all admitted calls have already sent their requests.
     mutating func request(
         _ demand: consuming AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true,
         _ conditions: AdmissionConditions
@@ -165,16 +163,15 @@ struct AdmissionQueue<Waiter> {
         }
         guard call.demand.kind != .claim else { return }
         (enteringBytes, waitingBytes) = (enteringBytes + entering * bytes, waitingBytes + waiting * bytes)
-        let exclusive = call.demand.kind == .exclusive ? admitted : 0
+        let isExclusive = call.demand.kind == .exclusive
         let expired = timeout.flatMap { waiting < 0 && $0.end <= conditions.now ? $0.length : nil }
         func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
-            (lock.count, lock.exclusive, lock.waiters) = (
-                lock.count + admitted, lock.exclusive + exclusive, lock.waiters + waiting
-            )
+            (lock.count, lock.waiters) = (lock.count + admitted, lock.waiters + waiting)
+            if isExclusive { lock.exclusive += admitted }
             let isLong = lock.waiters >= Self.longQueueLength
             lock.expiredTimeout = isLong ? expired ?? lock.expiredTimeout : hasLine ? lock.expiredTimeout : nil
-            entry = lock.count > 0 ? lock : nil
+            entry = lock.count > 0 || lock.expiredTimeout != nil ? lock : nil
             return hasLine && !isLong
         }
         call.demand.locks.forEach { lock in

@@ -66,6 +66,13 @@ import Testing
         #expect(harness.admitted == [1, 4, 2, 3])
     }
 
+    @Test func outerCallEntersASessionThatALeadersCallsKeepFull() {
+        var harness = Harness()
+        for call in 0..<100 { harness.request(call, bytes: 300, depth: 1) }
+        harness.request(-1, bytes: 100)
+        #expect(harness.admitted == Array(0..<51) + [-1])
+    }
+
     @Test func readersDoNotPassAWriterThatStaysInTheClient() {
         var harness = Harness()
         harness.request(0, bytes: 14_900)
