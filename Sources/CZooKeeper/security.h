@@ -208,17 +208,6 @@ struct czk_gss_settings {
     const struct czk_gss_setting *elements;
 };
 
-struct czk_keytab_entry {
-    int32_t magic;
-    void *principal;
-    uint32_t timestamp, version;
-    struct {
-        int32_t magic, type;
-        uint32_t length;
-        void *contents;
-    } key;
-};
-
 // Names, credentials and contexts are opaque pointers. The first argument of a GSSAPI function receives a minor status.
 #define CZK_GSS_ACQUIRE_PARAMETERS                                                                                         \
     (uint32_t *, void *, uint32_t, const struct czk_gss_oid_set *, int, const struct czk_gss_settings *, void **,          \
@@ -247,14 +236,9 @@ struct czk_keytab_entry {
     X(int32_t, krb5_init_context, (void **))                                                                               \
     X(int32_t, krb5_cc_resolve, (void *, const char *, void **))                                                           \
     X(int32_t, krb5_cc_destroy, (void *, void *))                                                                          \
-    X(int32_t, krb5_kt_resolve, (void *, const char *, void **))                                                           \
+    X(int32_t, krb5_kt_client_default, (void *, void **))                                                                  \
+    X(int32_t, krb5_kt_get_name, (void *, void *, char *, unsigned))                                                       \
     X(int32_t, krb5_kt_close, (void *, void *))                                                                            \
-    X(int32_t, krb5_kt_start_seq_get, (void *, void *, void **))                                                           \
-    X(int32_t, krb5_kt_end_seq_get, (void *, void *, void **))                                                             \
-    X(int32_t, krb5_kt_next_entry, (void *, void *, struct czk_keytab_entry *, void **))                                   \
-    X(int32_t, krb5_free_keytab_entry_contents, (void *, struct czk_keytab_entry *))                                       \
-    X(int32_t, krb5_unparse_name, (void *, void *, char **))                                                               \
-    X(void, krb5_free_unparsed_name, (void *, char *))                                                                     \
     X(void, krb5_free_context, (void *))
 
 struct czk_gssapi {

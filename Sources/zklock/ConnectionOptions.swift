@@ -93,7 +93,8 @@ struct ConnectionOptions: ParsableArguments {
         configuration.sasl = try sasl.settings() ?? service.sasl
         if configuration.tls == nil { try Environment.rejectEmpty("ZKLOCK_TLS", "ZKLOCK_TLS_CA", "ZKLOCK_TLS_CERT") }
         if configuration.sasl == nil {
-            try Environment.rejectEmpty("ZKLOCK_SASL", "ZKLOCK_SASL_FILE", "ZKLOCK_KERBEROS")
+            try Environment.rejectEmpty(
+                "ZKLOCK_SASL", "ZKLOCK_SASL_FILE", "ZKLOCK_KERBEROS", "ZKLOCK_KERBEROS_CLIENT_PRINCIPAL")
         }
         do throws(ZooKeeperError) {
             configuration.transport = try .fromEnvironment()

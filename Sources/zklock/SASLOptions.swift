@@ -13,7 +13,7 @@ struct SASLOptions: ParsableArguments {
     @Flag(
         help: .init(
             "Authenticate with Kerberos, using the ticket from kinit or the keytab in $KRB5_CLIENT_KTNAME "
-                + "(default: $ZKLOCK_KERBEROS)."))
+                + "or krb5.conf (default: $ZKLOCK_KERBEROS)."))
     var kerberos = false
 
     @Option(
@@ -29,6 +29,13 @@ struct SASLOptions: ParsableArguments {
                 + "(default: $ZKLOCK_KERBEROS_SERVER_PRINCIPAL). Implies --kerberos.",
             valueName: "principal"))
     var kerberosServerPrincipal: String?
+
+    @Option(
+        help: .init(
+            "The Kerberos principal to authenticate as (default: $ZKLOCK_KERBEROS_CLIENT_PRINCIPAL, or the principal "
+                + "of the keytab's first entry or of the ticket). Implies --kerberos.",
+            valueName: "principal"))
+    var kerberosClientPrincipal: String?
 
     /// Whether an option or environment variable selects a mechanism. Reading its settings may still fail.
     var isSpecified: Bool {
@@ -58,29 +65,37 @@ struct SASLOptions: ParsableArguments {
         let principal = Setting(
             "--kerberos-server-principal", kerberosServerPrincipal, or: "ZKLOCK_KERBEROS_SERVER_PRINCIPAL",
             in: environment)
-        if kerberos || kerberosService != nil || kerberosServerPrincipal != nil {
+        let client = Setting(
+            "--kerberos-client-principal", kerberosClientPrincipal, or: "ZKLOCK_KERBEROS_CLIENT_PRINCIPAL",
+            in: environment)
+        let details = [service, principal, client].compactMap { $0 }
+        if kerberos || details.contains(where: \.isOption) {
             guard saslFile == nil else { throw ValidationError("use either --sasl-file or --kerberos, not both") }
-            return .kerberos(try Self.kerberos(service: service, principal: principal))
+            return .kerberos(try Self.kerberos(service: service, principal: principal, client: client?.text))
         }
         if let file, file.isOption { return .digestFile(file) }
 
         let digest = file ?? Setting("ZKLOCK_SASL", in: environment)
         let flag = Setting("ZKLOCK_KERBEROS", in: environment)
-        guard try flag?.boolean() ?? ((service ?? principal) != nil), let selector = flag ?? service ?? principal else {
+        guard try flag?.boolean() ?? !details.isEmpty, let selector = flag ?? details.first else {
             return file.map(Mechanism.digestFile) ?? digest.map(Mechanism.digest)
         }
         if let digest {
             throw ValidationError(
                 "\(digest.source) and \(selector.source) select different SASL mechanisms: unset one of them")
         }
-        return .kerberos(try Self.kerberos(service: service, principal: principal))
+        return .kerberos(try Self.kerberos(service: service, principal: principal, client: client?.text))
     }
 
-    private static func kerberos(service: Setting?, principal: Setting?) throws -> SASL {
+    private static func kerberos(service: Setting?, principal: Setting?, client: String?) throws -> SASL {
+        if client == nil { try Environment.rejectEmpty("ZKLOCK_KERBEROS_CLIENT_PRINCIPAL") }
         if let service, let principal, service.isOption == principal.isOption {
             throw ValidationError("use either \(service.source) or \(principal.source), not both")
         }
-        if let principal, service?.isOption != true { return .kerberos(serverPrincipal: principal.text) }
-        return service.map { .kerberos(service: $0.text) } ?? .kerberos()
+        if let principal, service?.isOption != true {
+            return .kerberos(serverPrincipal: principal.text, clientPrincipal: client)
+        }
+        return service.map { .kerberos(service: $0.text, clientPrincipal: client) }
+            ?? .kerberos(clientPrincipal: client)
     }
 }

@@ -62,6 +62,16 @@ import ZooKeeper
         }
     }
 
+    @Test func clientPrincipalImpliesKerberosAndCombinesWithTheServerSettings() throws {
+        let (option, variable) = (["--kerberos-client-principal", "me"], ["ZKLOCK_KERBEROS_CLIENT_PRINCIPAL": "job"])
+        #expect(try settings([], variable).sasl == .kerberos(clientPrincipal: "job"))
+        #expect(try settings(option, variable).sasl == .kerberos(clientPrincipal: "me"))
+        let service = try settings(["--kerberos-service", "zk"], variable).sasl
+        #expect(service == .kerberos(service: "zk", clientPrincipal: "job"))
+        let fixed = try settings(option, ["ZKLOCK_KERBEROS_SERVER_PRINCIPAL": "zk/all", "ZKLOCK_SASL": "me:a"]).sasl
+        #expect(fixed == .kerberos(serverPrincipal: "zk/all", clientPrincipal: "me"))
+    }
+
     @Test(
         arguments: [
             ([], ["ZKLOCK_TLS": "ture"], "ZKLOCK_TLS is neither"),
@@ -75,6 +85,8 @@ import ZooKeeper
             ([], ["ZKLOCK_TLS_CA_PASSWORD": "secret"], "needs an authority file"),
             (["--kerberos-service", "zk", "--kerberos-server-principal", "zk/all"], [:], "not both"),
             (["--sasl-file", first, "--kerberos"], [:], "not both"),
+            (["--sasl-file", first, "--kerberos-client-principal", "me"], [:], "not both"),
+            ([], ["ZKLOCK_SASL": "me:secret", "ZKLOCK_KERBEROS_CLIENT_PRINCIPAL": "me"], "different SASL mechanisms"),
             (["--sasl-file", "/missing"], [:], "--sasl-file: cannot read /missing"),
             ([], ["ZKLOCK_SASL": "secret"], "ZKLOCK_SASL has no colon"), ([], ["ZKLOCK_SASL": "me:"], "no password"),
             ([], ["ZKLOCK_SASL": "me:secret", "ZKLOCK_KERBEROS": "1"], "different SASL mechanisms"),

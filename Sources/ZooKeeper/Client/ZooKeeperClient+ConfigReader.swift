@@ -30,6 +30,7 @@ extension ZooKeeperClient.Configuration {
     /// | `sasl.user`, `sasl.password` | `ZOOKEEPER_SASL_USER`, `ZOOKEEPER_SASL_PASSWORD` | ``SASL/digestMD5(user:password:)`` |
     /// | `sasl.service` | `ZOOKEEPER_SASL_SERVICE` | ``SASL/kerberos(service:)`` |
     /// | `sasl.serverPrincipal` | `ZOOKEEPER_SASL_SERVER_PRINCIPAL` | ``SASL/kerberos(serverPrincipal:)`` |
+    /// | `sasl.clientPrincipal` | `ZOOKEEPER_SASL_CLIENT_PRINCIPAL` | ``SASL/kerberos(service:clientPrincipal:)`` |
     ///
     /// A timeout can be a number or a numeric string. Passwords are read as secrets.
     ///
@@ -102,14 +103,17 @@ extension ZooKeeperClient.Configuration {
         let password = try nonEmptyString("sasl.password", config, isSecret: true)
         let service = try nonEmptyString("sasl.service", config)
         let principal = try nonEmptyString("sasl.serverPrincipal", config)
+        let client = try nonEmptyString("sasl.clientPrincipal", config)
+        let kerberosKey = [
+            ("sasl.service", service), ("sasl.serverPrincipal", principal), ("sasl.clientPrincipal", client),
+        ].first { $0.1 != nil }?.0
         let hasLogin = user != nil || password != nil
-        let implied = hasLogin ? "digest-md5" : (service ?? principal).map { _ in "kerberos" }
+        let implied = hasLogin ? "digest-md5" : kerberosKey.map { _ in "kerberos" }
         guard let mechanism = try nonEmptyString("sasl.mechanism", config) ?? implied else { return nil }
         switch mechanism.lowercased() {
         case "digest-md5":
-            guard service == nil, principal == nil else {
-                let key = service == nil ? "sasl.serverPrincipal" : "sasl.service"
-                throw invalidSetting("\(key) applies only to Kerberos, not to digest-md5: remove it")
+            if let kerberosKey {
+                throw invalidSetting("\(kerberosKey) applies only to Kerberos, not to digest-md5: remove it")
             }
             guard let user, let password else {
                 throw invalidSetting("digest-md5 needs a user and a password: set both sasl.user and sasl.password")
@@ -119,11 +123,14 @@ extension ZooKeeperClient.Configuration {
             guard !hasLogin else {
                 throw invalidSetting("Kerberos uses a ticket or a keytab: remove sasl.user and sasl.password")
             }
-            guard let principal else { return service.map { .kerberos(service: $0) } ?? .kerberos() }
+            guard let principal else {
+                return service.map { .kerberos(service: $0, clientPrincipal: client) }
+                    ?? .kerberos(clientPrincipal: client)
+            }
             guard service == nil else {
                 throw invalidSetting("set either sasl.service or sasl.serverPrincipal, not both")
             }
-            return .kerberos(serverPrincipal: principal)
+            return .kerberos(serverPrincipal: principal, clientPrincipal: client)
         default: throw invalidSetting("'\(mechanism)' is not a valid sasl.mechanism: set it to digest-md5 or kerberos")
         }
     }

@@ -10,7 +10,7 @@
 public struct SASL: Hashable, Sendable {
     enum Mechanism: Hashable {
         case digestMD5(user: String, password: String)
-        case kerberos(KerberosServer)
+        case kerberos(KerberosServer, client: String?)
     }
 
     enum KerberosServer: Hashable {
@@ -33,13 +33,26 @@ public struct SASL: Hashable, Sendable {
     /// Authenticates with Kerberos (GSSAPI).
     ///
     /// The ticket comes from the default credential cache, which `kinit` fills. For a service, set the environment
-    /// variable `KRB5_CLIENT_KTNAME` to its keytab instead. The client then obtains and renews tickets for the keytab's
-    /// first principal, and ignores the default cache. A session keeps the principal with which it first connected.
+    /// variable `KRB5_CLIENT_KTNAME`, or `default_client_keytab_name` in `krb5.conf`, to its keytab instead. The client
+    /// then obtains and renews tickets for the keytab's first principal, and ignores the default cache. A client keeps
+    /// the principal of its first ticket. To choose the principal, use ``kerberos(service:clientPrincipal:)``.
     ///
     /// - Parameter service: The first component of the servers' principal. The second is the host name in the connect
     ///   string.
     public static func kerberos(service: String = "zookeeper") -> SASL {
-        SASL(mechanism: .kerberos(.service(service)))
+        kerberos(service: service, clientPrincipal: nil)
+    }
+
+    /// Authenticates with Kerberos as ``kerberos(service:)`` does, but only as the given principal.
+    ///
+    /// Use this method if a keytab has several principals, because rotating a key can change which one is first.
+    ///
+    /// - Parameters:
+    ///   - service: The first component of the servers' principal.
+    ///   - clientPrincipal: A principal such as `checkout@EXAMPLE.COM`, or `nil` for the default one. Without a realm,
+    ///     the `default_realm` in `krb5.conf` applies. Connecting fails if there is no key or ticket for it.
+    public static func kerberos(service: String = "zookeeper", clientPrincipal: String?) -> SASL {
+        SASL(mechanism: .kerberos(.service(service), client: clientPrincipal))
     }
 
     /// Authenticates with Kerberos as ``kerberos(service:)`` does, to servers that all have the same principal. This
@@ -48,17 +61,27 @@ public struct SASL: Hashable, Sendable {
     /// - Parameter serverPrincipal: A principal such as `zookeeper/ensemble@EXAMPLE.COM`. Without a realm, the
     ///   `default_realm` in `krb5.conf` applies.
     public static func kerberos(serverPrincipal: String) -> SASL {
-        SASL(mechanism: .kerberos(.principal(serverPrincipal)))
+        kerberos(serverPrincipal: serverPrincipal, clientPrincipal: nil)
+    }
+
+    /// Authenticates with Kerberos as ``kerberos(service:clientPrincipal:)`` does, to servers that all have the same
+    /// principal. See ``kerberos(serverPrincipal:)``.
+    public static func kerberos(serverPrincipal: String, clientPrincipal: String?) -> SASL {
+        SASL(mechanism: .kerberos(.principal(serverPrincipal), client: clientPrincipal))
     }
 
     var validationError: ZooKeeperError? {
-        let values: KeyValuePairs<String, String> =
+        let values: KeyValuePairs<String, String?> =
             switch mechanism {
             case .digestMD5(let user, let password): ["user name": user, "password": password]
-            case .kerberos(.service(let service)): ["service name": service]
-            case .kerberos(.principal(let principal)): ["server principal": principal]
+            case .kerberos(.service(let service), let client): ["service name": service, "client principal": client]
+            case .kerberos(.principal(let server), let client):
+                ["server principal": server, "client principal": client]
             }
-        let invalid = values.first { !(1...1024).contains($0.value.utf8.count) || $0.value.utf8.contains(0) }
+        let invalid = values.first { _, value in
+            guard let bytes = value?.utf8 else { return false }
+            return !(1...1024).contains(bytes.count) || bytes.contains(0)
+        }
         return invalid.map {
             ZooKeeperError(
                 .invalidArgument, operation: "connect",
@@ -72,8 +95,10 @@ extension SASL: CustomStringConvertible, CustomReflectable {
     public var description: String {
         switch mechanism {
         case .digestMD5(let user, _): "SASL DIGEST-MD5 as \(user)"
-        case .kerberos(.service(let service)): "SASL Kerberos for the service \(service)"
-        case .kerberos(.principal(let principal)): "SASL Kerberos for the server principal \(principal)"
+        case .kerberos(.service(let service), let client):
+            "SASL Kerberos\(client.map { " as \($0)" } ?? "") for the service \(service)"
+        case .kerberos(.principal(let principal), let client):
+            "SASL Kerberos\(client.map { " as \($0)" } ?? "") for the server principal \(principal)"
         }
     }
 

@@ -1,5 +1,4 @@
 import Glibc
-import Subprocess
 import TestSupport
 import Testing
 import ZooKeeperLocks
@@ -24,7 +23,7 @@ struct SecureKerberosTests {
                     let kdc = TestKDC(directory: directory)
                     try await SecureKerberosTests.expectIdentities(kdc, configuration)
                     try await SecureKerberosTests.expectKeytabOverridesTheDefaultCache(kdc, configuration)
-                    try await SecureKerberosTests.expectSessionKeepsItsPrincipal(kdc, configuration)
+                    try await SecureKerberosTests.expectClientKeepsItsPrincipal(kdc, configuration)
                     try await SecureKerberosTests.expectFixedServerPrincipal(kdc, configuration)
                     try await SecureKerberosTests.expectSessionSurvivesANewServerKey(kdc, configuration)
                     try await SecureKerberosTests.expectValidTicketsNeedNoKDC(kdc, configuration, usesKeytab: true)
@@ -62,10 +61,13 @@ struct SecureKerberosTests {
         }
     }
 
-    private static func kadmin(_ command: String, _ kdc: TestKDC) async throws {
-        let script = "cd '\(kdc.directory)' && KRB5_KDC_PROFILE=krb5.conf /usr/sbin/kadmin.local \(command)"
-        let result = try await Subprocess.run(.name("sh"), arguments: ["-c", script], output: .discarded)
-        try #require(result.terminationStatus.isSuccess)
+    @Test func firstCallDuringTheExitDoesNotEnterTheLibrary() async {
+        await #expect(processExitsWith: .success) {
+            // Exit handlers run in reverse order, so this one runs after the gate's, as the library's destructors do.
+            atexit { KerberosExitGate.cleanUp { _exit(1) } }
+            _ = try SASLAuthenticator(.kerberos())
+            exit(0)
+        }
     }
 
     /// Starts an exchange as another session of the client would.
@@ -87,10 +89,10 @@ struct SecureKerberosTests {
         try kdc.writeConfiguration(named: "silent.conf", port: reservation.port)
         kdc.logIn(as: "alice")
         // Left to itself, the library tries to refresh a ticket at each use during its last 30 seconds.
-        try await kadmin("modprinc -maxlife 29s alice", kdc)
-        try await kadmin("addprinc -randkey zookeeper/127.0.0.1", kdc)
+        try await kdc.kadmin("modprinc -maxlife 29s alice")
+        try await kdc.kadmin("addprinc -randkey zookeeper/127.0.0.1")
         if !usesKeytab { unsetenv("KRB5_CLIENT_KTNAME") }
-        try await kinit("alice", kdc)
+        try await kdc.kinit("alice")
         let servers = configuration.servers + ",127.0.0.1:\(unused.port)"
         try await ZooKeeperClient.with(configuration.with(servers: servers)) { alice in
             let (shared, other) = (
@@ -98,25 +100,25 @@ struct SecureKerberosTests {
             )
             try await Secure.eventually { shared.cache(for: other) != nil }
             // This removes the service tickets from the default cache.
-            try await kinit("alice", kdc)
+            try await kdc.kinit("alice")
             setenv("KRB5_CONFIG", "\(kdc.directory)/silent.conf", 1)
             try await within(.seconds(10)) { try await expectReconnectAsAlice(alice) }
             #expect(try tickets(ofNewSessionOf: alice, host: "127.0.0.1") === shared)
         }
         kdc.logIn(as: "alice")
-        try await kadmin("delprinc -force zookeeper/127.0.0.1", kdc)
+        try await kdc.kadmin("delprinc -force zookeeper/127.0.0.1")
     }
 
     private static func expectBackgroundRenewal(_ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration)
         async throws
     {
         kdc.logIn(as: "alice")
-        try await kadmin("modprinc -maxlife 6s alice", kdc)
+        try await kdc.kadmin("modprinc -maxlife 6s alice")
         try await ZooKeeperClient.with(configuration) { alice in
             let shared = try tickets(ofNewSessionOf: alice)
             let first = shared.newestCache
             try await Secure.eventually { (shared.newestCache ?? first) !== first }
-            try await kadmin("modprinc -maxlife 1d alice", kdc)
+            try await kdc.kadmin("modprinc -maxlife 1d alice")
             try await expectReconnectAsAlice(alice)
         }
     }
@@ -133,32 +135,25 @@ struct SecureKerberosTests {
         _ = try await ZooKeeperClient.with(configuration) { try await $0.get(path) }
     }
 
-    /// Replaces the tickets in the default credential cache.
-    private static func kinit(_ user: String, _ kdc: TestKDC) async throws {
-        let result = try await Subprocess.run(
-            .name("kinit"), arguments: ["-k", "-t", "\(kdc.directory)/\(user).keytab", user], output: .discarded)
-        try #require(result.terminationStatus.isSuccess)
-    }
-
     private static func expectKeytabOverridesTheDefaultCache(
         _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration
     ) async throws {
         kdc.logIn(as: "bob")
-        try await kinit("alice", kdc)
+        try await kdc.kinit("alice")
         try await ZooKeeperClient.with(configuration) { bob in
             await expect(.notAuthorized) { try await bob.get("/for-alice") }
         }
     }
 
-    private static func expectSessionKeepsItsPrincipal(
+    private static func expectClientKeepsItsPrincipal(
         _ kdc: TestKDC, _ configuration: ZooKeeperClient.Configuration
     ) async throws {
         unsetenv("KRB5_CLIENT_KTNAME")
-        try await kinit("alice", kdc)
+        try await kdc.kinit("alice")
         try await ZooKeeperClient.with(configuration) { alice in
-            try await kinit("bob", kdc)
+            try await kdc.kinit("bob")
             try await expectReconnectAsAlice(alice)
-            #expect(try tickets(ofNewSessionOf: alice).principal == "bob@SHOP.TEST")
+            #expect(try tickets(ofNewSessionOf: alice).principal == "alice@SHOP.TEST")
         }
         try await ZooKeeperClient.with(configuration) { bob in
             await expect(.notAuthorized) { try await bob.get("/for-alice") }
@@ -172,7 +167,7 @@ struct SecureKerberosTests {
     {
         kdc.logIn(as: "alice")
         try await ZooKeeperClient.with(configuration) { alice in
-            try await kadmin("ktadd -k new.keytab zookeeper/localhost && mv new.keytab zookeeper.keytab", kdc)
+            try await kdc.kadmin("ktadd -k new.keytab zookeeper/localhost && mv new.keytab zookeeper.keytab")
             try await expectReconnectAsAlice(alice)
         }
     }

@@ -1,4 +1,5 @@
 import Glibc
+import Subprocess
 import Testing
 
 @testable import ZooKeeperTestKit
@@ -46,6 +47,20 @@ struct TestKDC {
         setenv("KRB5_CONFIG", "\(directory)/\(configuration)", 1)
         setenv("KRB5_CLIENT_KTNAME", "\(directory)/\(user).keytab", 1)
         setenv("KRB5CCNAME", "FILE:\(directory)/\(user).\(configuration).cache", 1)
+    }
+
+    /// Replaces the tickets in the default credential cache.
+    func kinit(_ user: String) async throws { try await shell("kinit -k -t \(user).keytab \(user)") }
+
+    func kadmin(_ command: String) async throws {
+        try await shell("KRB5_KDC_PROFILE=krb5.conf /usr/sbin/kadmin.local \(command)")
+    }
+
+    /// Runs a command in ``directory``.
+    func shell(_ command: String) async throws {
+        let script = "cd '\(directory)' && \(command)"
+        let result = try await Subprocess.run(.name("sh"), arguments: ["-c", script], output: .discarded)
+        try #require(result.terminationStatus.isSuccess, "\(command)")
     }
 
     /// Writes a configuration file for a KDC on the given TCP port.

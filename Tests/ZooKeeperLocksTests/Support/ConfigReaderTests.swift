@@ -94,6 +94,11 @@ import ZooKeeper
         #expect(try readSecurity(["SASL_MECHANISM": "kerberos"]).sasl == .kerberos())
         #expect(try readSecurity(["SASL_SERVICE": "zk"]).sasl == .kerberos(service: "zk"))
         #expect(try readSecurity(["SASL_SERVER_PRINCIPAL": "zk/all"]).sasl == .kerberos(serverPrincipal: "zk/all"))
+        #expect(try readSecurity(["SASL_CLIENT_PRINCIPAL": "job"]).sasl == .kerberos(clientPrincipal: "job"))
+        let service = try readSecurity(["SASL_CLIENT_PRINCIPAL": "job", "SASL_SERVICE": "zk"]).sasl
+        #expect(service?.description == "SASL Kerberos as job for the service zk")
+        let fixed = try readSecurity(["SASL_CLIENT_PRINCIPAL": "job", "SASL_SERVER_PRINCIPAL": "zk/all"]).sasl
+        #expect(fixed?.description == "SASL Kerberos as job for the server principal zk/all")
     }
 
     @Test(
@@ -109,6 +114,9 @@ import ZooKeeper
             (["SASL_SERVICE": "zk", "SASL_SERVER_PRINCIPAL": "zk/all"], "not both"),
             (["SASL_MECHANISM": "kerberos", "SASL_PASSWORD": "secret"], "remove sasl.user"),
             (["SASL_USER": "shop", "SASL_PASSWORD": "secret", "SASL_SERVICE": "zk"], "sasl.service"),
+            (["SASL_USER": "shop", "SASL_PASSWORD": "secret", "SASL_CLIENT_PRINCIPAL": "job"], "sasl.clientPrincipal"),
+            (["SASL_CLIENT_PRINCIPAL": ""], "sasl.clientPrincipal is empty"),
+            (["SASL_CLIENT_PRINCIPAL": "job\0other"], "client principal must have"),
         ] as [([String: String], String)])
     func mistypedOrIncompleteSecuritySettingIsAnError(_ variables: [String: String], _ text: String) throws {
         let error = try #require(throws: ZooKeeperError.self) { try readSecurity(variables) }

@@ -38,6 +38,7 @@ extension GSSAPI {
         {
             czk_bind_gssapi($0, $1)
         }
+        KerberosExitGate.install()
     }
 
     /// Makes a call that receives the address for its minor status, and returns whether it needs a further token.

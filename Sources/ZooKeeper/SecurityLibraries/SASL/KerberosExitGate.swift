@@ -14,6 +14,9 @@ enum KerberosExitGate {
     private static let isEmpty = Latch()
     private static let registration = atexit { KerberosExitGate.close() }
 
+    /// Registers the exit handler. The first call into the library would be too late, because the exit may have begun.
+    static func install() { _ = registration }
+
     /// Runs `body`. If the process is exiting, this method never returns, so call it only on a dedicated thread.
     static func call<Value>(_ body: () -> Value) -> Value {
         if enter() {
@@ -32,8 +35,7 @@ enum KerberosExitGate {
     }
 
     private static func enter() -> Bool {
-        _ = registration
-        return state.withLock { state in
+        state.withLock { state in
             if !state.isClosed { state.calls += 1 }
             return !state.isClosed
         }

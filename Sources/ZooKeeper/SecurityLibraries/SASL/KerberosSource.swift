@@ -19,34 +19,44 @@ final class KerberosCache: Sendable {
     }
 }
 
-/// Where new tickets come from: a keytab if the environment names one, or else the default credential cache.
+/// Where new tickets come from: the client keytab if there is one, or else the default credential cache.
 struct KerberosSource: Sendable {
+    struct Credential {
+        let handle: GSSAPI.Handle
+        /// The private cache that has the tickets, or `nil` if they are in the default cache.
+        fileprivate let cache: KerberosCache?
+    }
+
     let library: GSSAPI
-    let keytab = getenv("KRB5_CLIENT_KTNAME").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+    let keytab: String?
+
+    /// Reads `krb5.conf`, so call this initializer only on a thread that may block.
+    init(_ library: GSSAPI) {
+        let variable = getenv("KRB5_CLIENT_KTNAME").map { String(cString: $0) }
+        let name = variable ?? KerberosExitGate.call { Self.configuredKeytab(library) }
+        (self.library, keytab) = (library, name == "" ? nil : name)
+    }
 
     /// Returns a current credential. This call can block until the KDC has responded.
-    ///
-    /// - Parameter cache: The cache to use with a keytab, because the library would prefer any ticket in the default one.
-    func credential(for principal: String?, cache: KerberosCache) throws(KerberosError) -> GSSAPI.Handle {
-        try acquire(principal, cache: keytab == nil ? nil : cache, keytab: keytab)
+    func credential(for principal: String?) throws(KerberosError) -> Credential {
+        // A keytab needs a private cache, because the library would prefer any ticket in the default one.
+        let cache = keytab == nil ? nil : KerberosCache(library)
+        return Credential(handle: try acquire(principal, cache: cache, keytab: keytab), cache: cache)
     }
 
-    /// Ensures that `cache` has the tickets of a credential from ``credential(for:cache:)``.
-    func save(_ credential: GSSAPI.Handle, in cache: KerberosCache) throws(KerberosError) {
-        guard keytab == nil else { return }
-        try library.check { czk_gss_store(library.gss_store_cred_into, $0, credential.pointer, cache.name) }
+    /// Returns a private cache that has the tickets of `credential`.
+    func save(_ credential: Credential) throws(KerberosError) -> KerberosCache {
+        if let cache = credential.cache { return cache }
+        // The destination must be new. MIT Kerberos 1.19 empties it first, even if it is also the source.
+        let copy = KerberosCache(library)
+        try library.check { czk_gss_store(library.gss_store_cred_into, $0, credential.handle.pointer, copy.name) }
+        return copy
     }
 
-    /// Returns a credential for the tickets in `cache`, or in the default cache, without contacting the KDC.
-    func existingCredential(in cache: KerberosCache?) throws(KerberosError) -> GSSAPI.Handle {
+    /// Returns a credential for the tickets in `cache`, without contacting the KDC.
+    func existingCredential(in cache: KerberosCache) throws(KerberosError) -> GSSAPI.Handle {
         // Only an empty keytab keeps the library from refreshing tickets that are past half of their lifetime.
         try acquire(nil, cache: cache, keytab: "MEMORY:empty-\(UInt64.random(in: 0 ... .max))")
-    }
-
-    /// Returns the principal that a new login would have, without contacting the KDC.
-    func defaultPrincipal() -> String? {
-        guard let keytab else { return try? principal(of: existingCredential(in: nil)) }
-        return KerberosExitGate.call { firstPrincipal(in: keytab) }
     }
 
     func principal(of credential: GSSAPI.Handle) throws(KerberosError) -> String {
@@ -74,21 +84,22 @@ struct KerberosSource: Sendable {
         return credential
     }
 
-    private func firstPrincipal(in keytab: String) -> String? {
-        typealias Pointer = UnsafeMutableRawPointer?
-        var (context, table, cursor): (Pointer, Pointer, Pointer) = (nil, nil, nil)
-        var (entry, text) = (czk_keytab_entry(), UnsafeMutablePointer<CChar>?.none)
+    /// Returns `default_client_keytab_name` or its built-in default, unless that is a missing file. The name is often a
+    /// pattern for all users of a machine, most of whom have no keytab and run `kinit`.
+    private static func configuredKeytab(_ library: GSSAPI) -> String? {
+        var (context, table): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)
         guard library.krb5_init_context(&context) == 0 else { return nil }
         defer { library.krb5_free_context(context) }
-        guard library.krb5_kt_resolve(context, keytab, &table) == 0 else { return nil }
+        guard library.krb5_kt_client_default(context, &table) == 0 else { return nil }
         defer { _ = library.krb5_kt_close(context, table) }
-        guard library.krb5_kt_start_seq_get(context, table, &cursor) == 0 else { return nil }
-        defer { _ = library.krb5_kt_end_seq_get(context, table, &cursor) }
-        guard library.krb5_kt_next_entry(context, table, &entry, &cursor) == 0 else { return nil }
-        defer { _ = library.krb5_free_keytab_entry_contents(context, &entry) }
-        guard library.krb5_unparse_name(context, entry.principal, &text) == 0, let text else { return nil }
-        defer { library.krb5_free_unparsed_name(context, text) }
-        return String(cString: text)
+        let capacity = 2 * Int(PATH_MAX)
+        var text = [UInt8](repeating: 0, count: capacity)
+        let status = text.withUnsafeMutableBytes {
+            library.krb5_kt_get_name(context, table, $0.bindMemory(to: CChar.self).baseAddress, UInt32(capacity))
+        }
+        guard status == 0 else { return nil }
+        let (name, type) = (String(decoding: text.prefix { $0 != 0 }, as: UTF8.self), "FILE:")
+        return name.hasPrefix(type) && access(String(name.dropFirst(type.count)), F_OK) != 0 ? nil : name
     }
 }
 #endif

@@ -81,16 +81,12 @@ final class KerberosTickets: Sendable {
     }
 
     private func renew(_ targets: [KerberosTarget], _ logger: Logger?) {
-        let shared = KerberosCache(source.library)
-        let login = Result { () throws(KerberosError) in try source.credential(for: principal, cache: shared) }
+        let login = Result { () throws(KerberosError) in try source.credential(for: principal) }
         for target in targets {
             do throws(KerberosError) {
                 let credential = try login.get()
-                let context = try KerberosContext(source.library, credential, target)
-                // Saving replaces the contents of a cache, so it must not be one that a handshake may be reading.
-                let cache = source.keytab == nil ? KerberosCache(source.library) : shared
-                try source.save(credential, in: cache)
-                record(cache, for: target, expiry: context.expiry)
+                let context = try KerberosContext(source.library, credential.handle, target)
+                record(try source.save(credential), for: target, expiry: context.expiry)
             } catch {
                 guard update(target, { $0.schedule.recordFailure(now: .now) }).schedule.failures == 0 else { continue }
                 logger?.report(

@@ -8,8 +8,9 @@ enum SASLAuthenticator: Sendable {
     init(_ settings: SASL) throws(ZooKeeperError) {
         switch settings.mechanism {
         case .digestMD5(let user, let password): self = .digestMD5(user: user, password: password, try .shared())
-        case .kerberos(let server):
-            self = .kerberos(KerberosLogin(try .shared(), server: server, scope: settings.scope ?? SASLScope()))
+        case .kerberos(let server, let client):
+            let scope = settings.scope ?? SASLScope()
+            self = .kerberos(KerberosLogin(try .shared(), server: server, principal: client, scope: scope))
         }
     }
 
