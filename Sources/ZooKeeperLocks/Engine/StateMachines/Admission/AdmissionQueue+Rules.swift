@@ -42,7 +42,7 @@ extension AdmissionQueue {
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
         return lacksWatches || waitingBytes >= limit / 2 || passes(call)
-            || lock.waiters >= 8 && isLikelyToExpire(call, awaiting: id)
+            || lock.waiters >= 8 && call.demand.timeout.map { $0.length < (lock.expiredTimeout ?? .zero) * 2 } == true
     }
 
     /// Returns the room that calls at this level leave free for more deeply nested ones.
@@ -82,12 +82,8 @@ extension AdmissionQueue {
     func isLate(_ call: Call, _ conditions: AdmissionConditions) -> Bool {
         guard let timeout = call.demand.timeout, !call.isLate, removedRule != .lateCalls else { return false }
         let (remaining, needed) = (timeout.end - conditions.now, entryDuration + schedulingDelay)
-        guard remaining + remaining < timeout.length else { return false }
-        return remaining < needed + needed
-            || call.awaitedLock.map { isLikelyToExpire(call, awaiting: $0) && remaining * 4 < timeout.length } == true
-    }
-
-    private func isLikelyToExpire(_ call: Call, awaiting lock: Int) -> Bool {
-        call.demand.timeout.map { $0.length < (locks[lock]?.expiredTimeout ?? .zero) * 2 } ?? false
+        // Under overload, delays vary too much to predict, and there are enough calls with more time left.
+        if let overloadEnd, conditions.now < overloadEnd, remaining * 4 < timeout.length { return true }
+        return remaining + remaining < timeout.length && remaining < needed + needed
     }
 }

@@ -58,6 +58,8 @@ struct AdmissionQueue<Waiter> {
     var entryDuration = Duration.zero
     /// How long a task most recently waited for a thread.
     var schedulingDelay = Duration.zero
+    /// One second after a call last expired in the client.
+    var overloadEnd: Uptime?
     var lastNumber = 0
     var queuedCount = 0
     var reservedBytes = 0
@@ -131,6 +133,8 @@ struct AdmissionQueue<Waiter> {
     /// Removes a call that has deleted its znodes, or one that has not been admitted, whose waiter it returns.
     mutating func remove(_ ticket: Ticket, _ conditions: AdmissionConditions) -> Waiter? {
         guard var call = calls.remove(ticket) else { return nil }
+        let hasExpired = call.stage == .queued && call.demand.timeout.map { $0.end <= conditions.now } == true
+        if hasExpired { overloadEnd = conditions.now + .seconds(1) }
         if call.hasPassed { passedBytes -= call.demand.bytes }
         if call.stage == .queued { dequeue(call, ticket) } else { count(&call, as: .counted, conditions) }
         return call.waiter

@@ -112,6 +112,19 @@ import Testing
         #expect(harness.admitted == [0, 2, 3, 1])
     }
 
+    @Test(arguments: [(8.0, [0, 3, 2]), (9.5, [0, 2, 3])])
+    func callWithAQuarterLeftIsPassedOnlyJustAfterAnExpiry(seconds: Double, order: [Int]) {
+        var harness = Harness()
+        harness.request(0, bytes: 15_000)
+        for (call, timeout) in [(1, 8), (2, 10), (3, 20)] { harness.request(call, bytes: 100, timeout: .seconds(timeout)) }
+        harness.settle(0)
+        harness.conditions.now = .origin + .seconds(8)
+        harness.remove(1)
+        harness.conditions.now = .origin + .seconds(seconds)
+        harness.remove(0)
+        #expect(harness.admitted == order)
+    }
+
     @Test func eachNestingLevelLeavesRoomForTheNext() {
         var harness = Harness()
         harness.request(0, bytes: 15_000)
