@@ -15,7 +15,8 @@ struct ScheduledWork: Work {
     private let eventLog: EventLog
     private let period: Int
     private let clock: OffsetClock
-    /// The first runner of each period whose number is a multiple of this kills itself.
+    /// The first runner of each period whose number is a multiple of this kills itself, except in the job's first
+    /// period, which may be too close to its end for a retry.
     private let crashInterval: Int
 
     init?(file: String, numbers: [Int]) {
@@ -29,7 +30,12 @@ struct ScheduledWork: Work {
         try await job.run { date, _ in
             let number = Int((date.timeIntervalSince1970 * 1000).rounded()) / period
             eventLog.append("start \(number)")
-            if number.isMultiple(of: crashInterval), try await job.lastRun()?.attempt == 1 { kill(getpid(), SIGKILL) }
+            let isFirstPeriod = try await client.children("/jobs").count == 1
+            if isFirstPeriod {
+                _ = try await client.create("/jobs/started")
+            } else if number.isMultiple(of: crashInterval), try await job.lastRun()?.attempt == 1 {
+                kill(getpid(), SIGKILL)
+            }
             eventLog.append("end \(number)")
         }
     }

@@ -6,7 +6,7 @@ import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
-/// Tests a scheduled job on five processes. `JOB_PERIODS` sets the number of periods.
+/// Tests a scheduled job on five processes. `JOB_PERIODS` sets the number of whole periods.
 @Suite(.exclusive) struct KilledJobTests {
     private static let periodCount = ProcessInfo.processInfo.environment["JOB_PERIODS"].flatMap(Int.init) ?? 4
     /// A period is longer than the session timeout, so that the retry of a killed run starts within it.
@@ -30,14 +30,14 @@ import ZooKeeperTestKit
                         }
                     }
                 }
-                return try await within(.milliseconds(Self.period * Self.periodCount) + .seconds(60)) {
+                return try await within(.milliseconds(Self.period * (Self.periodCount + 1)) + .seconds(60)) {
                     try await Self.observe(ensemble)
                 }
             }
             let lines = String(decoding: try Data(contentsOf: URL(filePath: log)), as: UTF8.self).split(separator: "\n")
             let expected = periods.flatMap { number in
-                (number.isMultiple(of: Self.crashInterval) ? ["start", "start", "end"] : ["start", "end"])
-                    .map { "\($0) \(number)" }
+                let isKilled = number.isMultiple(of: Self.crashInterval) && number != periods.first
+                return (isKilled ? ["start", "start", "end"] : ["start", "end"]).map { "\($0) \(number)" }
             }
             #expect(lines.prefix(expected.count).map(String.init) == expected)
             print("scheduled job: \(periods.count) periods, \(expected.count - 2 * periods.count) runners killed")
@@ -55,7 +55,7 @@ import ZooKeeperTestKit
                 let start = first ?? number
                 first = start
                 #expect(try await client.queue(of: path).others.sorted() == QueueSnapshot.jobNodeNames.sorted())
-                if hasRestarted, number >= start + periodCount - 1 { return start..<number + 1 }
+                if hasRestarted, number >= start + periodCount { return start..<number + 1 }
                 // Avoid the periods around a kill, because a new leader restarts the killed runner's session timeout.
                 if !hasRestarted, number % crashInterval == 1 {
                     hasRestarted = true
