@@ -27,13 +27,13 @@ func linuxOnly<Element>(_ elements: [Element]) -> [Element] { isPortable ? [] : 
 /// Returns `paths` in the portable build, so that they can be excluded from a target, and an empty array otherwise.
 func needsLinux(_ paths: String...) -> [String] { isPortable ? paths : [] }
 
+let treatsWarningsAsErrors = Context.environment["ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS"] == "1"
+
 /// The settings for targets that are compiled like a typical user's code, without upcoming features.
 let baseSettings: [SwiftSetting] = {
     var settings: [SwiftSetting] = [.swiftLanguageMode(.v6)]
     if isPortable { settings.append(.define("PORTABLE")) }
-    if Context.environment["ZOOKEEPER_LOCKS_WARNINGS_AS_ERRORS"] == "1" {
-        settings.append(.treatAllWarnings(as: .error))
-    }
+    if treatsWarningsAsErrors { settings.append(.treatAllWarnings(as: .error)) }
     return settings
 }()
 
@@ -47,13 +47,16 @@ let upcomingFeatures: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
-/// The settings for the `ZooKeeper` target, which omit `MemberImportVisibility`. Depending on the order of imports,
-/// Swift 6.3 attributes the C library's types to SwiftNIO's private C module, and then rejects their members.
+/// The settings for the `ZooKeeper` target, whose C modules conflict with `MemberImportVisibility`.
 let clientSettings = baseSettings + upcomingFeatures
+
+/// Whether to enable `MemberImportVisibility`, which CI does in its builds without SwiftNIO's TLS. Depending on the order
+/// of imports, Swift 6.3 attributes the C library's types to a module of those dependencies, and rejects their members.
+let checksMemberImports = treatsWarningsAsErrors && defaultTransports.isEmpty
 
 /// The settings for all other targets.
 // https://github.com/swiftlang/swift-evolution/blob/main/proposals/0444-member-import-visibility.md
-let settings = clientSettings + [.enableUpcomingFeature("MemberImportVisibility")]
+let settings = clientSettings + (checksMemberImports ? [.enableUpcomingFeature("MemberImportVisibility")] : [])
 
 extension Target.Dependency {
     /// Returns a product of another package that is fetched and built only if `trait` is enabled.
@@ -72,6 +75,9 @@ extension Target.Dependency {
         product("NIOTLS", of: "swift-nio", with: "NIOTransport"),
         product("NIOSSL", of: "swift-nio-ssl", with: "NIOTransport"),
         product("SwiftASN1", of: "swift-asn1", with: "NIOTransport"),
+        product("X509", of: "swift-certificates", with: "NIOTransport"),
+        product("Crypto", of: "swift-crypto", with: "NIOTransport"),
+        product("_CryptoExtras", of: "swift-crypto", with: "NIOTransport"),
     ]
     static let serviceLifecycle = product(
         "ServiceLifecycle", of: "swift-service-lifecycle", with: "ServiceLifecycleSupport")
@@ -116,7 +122,9 @@ let package = Package(
         // For the NIO transport, and for the FaultKit's proxy, with which fair-queue simulates a network partition.
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
-        // Reads the properties of certificates that swift-nio-ssl does not expose.
+        // These verify the servers' certificates and decode key files for the NIO transport.
+        .package(url: "https://github.com/apple/swift-certificates", from: "1.21.0"),
+        .package(url: "https://github.com/apple/swift-crypto", "3.12.3"..<"5.0.0"),
         .package(url: "https://github.com/apple/swift-asn1", from: "1.4.0"),
         // Provides `swift package generate-documentation`. No target uses it, so dependent packages do not fetch it.
         .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.4.0"),

@@ -45,6 +45,11 @@ struct CertificateFiles {
     func serving(
         _ name: String, _ options: [String] = [], _ body: (_ connect: (TLS) async -> String?) async throws -> Void
     ) async throws {
+        try await listening(name, options) { port in try await body { await Self.connect(to: port, $0) } }
+    }
+
+    /// Runs a server with the certificate `name`, and calls `body` with its port.
+    func listening(_ name: String, _ options: [String], _ body: (UInt16) async throws -> Void) async throws {
         let command = [
             "s_server", "-accept", "127.0.0.1:0", "-www", "-cert", self["\(name).pem"], "-key", self["\(name).key"],
         ]
@@ -55,17 +60,21 @@ struct CertificateFiles {
             defer { try? execution.send(signal: .kill) }
             for try await line in execution.standardOutput.strings() where line.hasPrefix("ACCEPT") {
                 let port = try #require(line.split(separator: ":").last.flatMap { UInt16($0) })
-                return try await body { await Self.connect(to: port, $0) }
+                return try await body(port)
             }
             Issue.record("the server for \(name) did not start")
         }
     }
 
-    private static func connect(to port: UInt16, _ tls: TLS) async -> String? {
+    /// Connects to the loopback address as if it belonged to `host`, and returns the reason for a failure.
+    static func connect(
+        to port: UInt16, _ tls: TLS, host: String = "127.0.0.1", overNIO: Bool = SelectedTransport.isNIO
+    ) async -> String? {
         await withCheckedContinuation { continuation in
             DetachedThread.start("test") {
                 do {
-                    continuation.resume(returning: try query(port, tls) == Array("HTTP".utf8) ? nil : "no response")
+                    continuation.resume(
+                        returning: try query(port, tls, host, overNIO) == Array("HTTP".utf8) ? nil : "no response")
                 } catch {
                     continuation.resume(returning: "\(error)")
                 }
@@ -73,17 +82,19 @@ struct CertificateFiles {
         }
     }
 
-    /// Uses the TLS library of the selected transport.
-    private static func query(_ port: UInt16, _ tls: TLS) throws -> [UInt8] {
+    private static func query(_ port: UInt16, _ tls: TLS, _ host: String, _ overNIO: Bool) throws -> [UInt8] {
         let request = Array("GET / HTTP/1.0\r\n\r\n".utf8)
         #if NIOTransport
-        if SelectedTransport.isNIO {
+        if overNIO {
             return try NIOQuery.send(
-                request, to: "127.0.0.1:\(port)", tls: NIOTLSConnector(tls).makeClient(host: "127.0.0.1"), limit: 4,
+                request, to: "127.0.0.1:\(port)", tls: NIOTLSConnector(tls).makeClient(host: host), limit: 4,
                 timeout: .seconds(60), on: NIOEventLoop.shared())
         }
         #endif
-        return try ServerQuery.send(request, toHost: "127.0.0.1", port: port, tls: tls, limit: 4, timeout: .seconds(60))
-            .bytes
+        let connector = try TLSConnector(tls)
+        return try ServerQuery.send(request, to: ["127.0.0.1:\(port)"], limit: 4, deadline: .now + .seconds(60)) {
+            () throws(ConnectionFailure) in
+            try TLSEngine(connector, host: host)
+        }.bytes
     }
 }

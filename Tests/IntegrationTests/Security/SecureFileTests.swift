@@ -27,7 +27,7 @@ import Testing
         let authorities = [
             "root.pem", "root.der", "root.p12", "legacy.p12", "keytool.p12", "issuer-a.pem", "twins.pem",
             "reversed.pem",
-        ].filter { !SelectedTransport.isNIO || $0 != "twins.pem" }  // BoringSSL needs key identifiers to pick a twin.
+        ]
         let servers: [(name: String, issuer: String, cause: String?)] = [
             ("good", "a", nil), ("misnamed", "a", "not valid for the host name"), ("expired", "a", "has expired"),
             ("forged", "forged", "unknown authority"),
@@ -39,9 +39,7 @@ import Testing
                         var tls = TLS(authorityFile: files[name])
                         if name.hasSuffix(".p12") { tls.authorityPassword = "secret" }
                         let failure = await connect(tls)
-                        if SelectedTransport.isNIO, name.hasSuffix(".p12") {
-                            expect(failure, mentions: "convert this one to PEM", name)
-                        } else if let cause {
+                        if let cause {
                             expect(failure, mentions: cause, name)
                         } else {
                             #expect(failure == nil, "\(name)")

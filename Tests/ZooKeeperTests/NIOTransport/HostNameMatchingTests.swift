@@ -11,7 +11,7 @@ import Testing
         ("zk1.shop.test", "zk*.shop.test", false), ("zk1", "*", false), ("zk1.shop.test", "zk1.shop.test\0.x", false),
     ])
     func wildcardMatchesExactlyOneLabelBelowADomain(host: String, pattern: String, matches: Bool) {
-        #expect(CertificateDetails.matches(host, pattern: pattern) == matches)
+        #expect(TLSHostName.matches(host, pattern: pattern) == matches)
     }
 }
 #endif

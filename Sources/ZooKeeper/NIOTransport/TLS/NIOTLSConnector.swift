@@ -2,15 +2,7 @@
 import Locking
 import NIOCore
 import NIOSSL
-import SwiftASN1
-
-#if canImport(Glibc)
-import Glibc
-#elseif canImport(Musl)
-import Musl
-#else
-import Darwin
-#endif
+import X509
 
 /// Prepares TLS connections with one client's settings. It reads the files for each connection, and decodes them again
 /// only if they have changed.
@@ -19,13 +11,11 @@ struct NIOTLSConnector: Sendable {
     final class Context: Sendable {
         let settings: TLS
         let context: NIOSSLContext
-        /// Empty for the system's trust store.
-        let authorities: [CertificateDetails]
-        let clientCertificate: CertificateDetails?
-        /// When one of the authorities next becomes valid or expires, in seconds since 1970.
-        let validUntil: Int
+        /// `nil` if the operating system verifies the server's chain.
+        let store: TrustStore?
+        let clientCertificate: Certificate?
 
-        fileprivate init(_ source: Source, now: Int) throws(ConnectionFailure) {
+        fileprivate init(_ source: Source) throws(ConnectionFailure) {
             settings = source.settings
             var configuration = TLSConfiguration.makeClientConfiguration()
             configuration.minimumTLSVersion = .tlsv12
@@ -33,15 +23,31 @@ struct NIOTLSConnector: Sendable {
             configuration.certificateVerification = .noHostnameVerification
             // A connection is closed by shutting its socket down, so no response to the closing alert can arrive.
             configuration.shutdownTimeout = .zero
-            authorities = try configuration.trust(source, now: now)
-            let changes = authorities.flatMap { [$0.certificate.notValidBefore, $0.certificate.notValidAfter + 1] }
-            validUntil = changes.filter { $0 > now }.min() ?? .max
-            clientCertificate = try configuration.present(source, completingChainFrom: authorities)
+            // BoringSSL's default list lacks P-521 and Ed25519, and includes SHA-1.
+            configuration.verifySignatureAlgorithms = [
+                .ecdsaSecp256R1Sha256, .ecdsaSecp384R1Sha384, .ecdsaSecp521R1Sha512, .ed25519, .rsaPssRsaeSha256,
+                .rsaPssRsaeSha384, .rsaPssRsaeSha512, .rsaPkcs1Sha256, .rsaPkcs1Sha384, .rsaPkcs1Sha512,
+            ]
+            // In TLS 1.2, this list also limits the curve of the server's certificate.
+            configuration.curves = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1, .secp521r1]
+            let listed = try source.authorities?.certificates(password: settings.authorityPassword)
+            store = (listed ?? source.system?.certificates()).map { TrustStore($0, trustsIntermediates: listed != nil) }
+            if store != nil { configuration.trustRoots = .certificates([]) }
+            if let file = source.certificate, let key = source.key {
+                clientCertificate = try configuration.present(
+                    file, keyFile: key, password: settings.keyPassword, completingChainFrom: store)
+            } else {
+                clientCertificate = nil
+            }
             do {
                 context = try NIOSSLContext(configuration: configuration)
             } catch NIOSSLError.failedToLoadPrivateKey {
                 let keyFile = settings.keyFile.isEmpty ? settings.certificateFile : settings.keyFile
                 throw .tls("the key in \(keyFile) does not match the certificate in \(settings.certificateFile)")
+            } catch NIOSSLError.failedToLoadCertificate {
+                throw .tls(
+                    "the SwiftNIO transport does not support the key of the certificate in \(settings.certificateFile); "
+                        + ConnectionFailure.supportedKeys)
             } catch {
                 throw .tls("cannot set up \(settings) (\(NIOTLSHandshake.reason(for: error))): check these files")
             }
@@ -57,15 +63,13 @@ struct NIOTLSConnector: Sendable {
     /// Everything that a context is made from.
     fileprivate struct Source: Equatable, Sendable {
         var settings: TLS
-        /// The authority file, or else the one in `SSL_CERT_FILE`.
         var authorities: CertificateFile?
-        /// The first existing directory in `SSL_CERT_DIR`, if there is no authority file.
-        var directory: String?
+        var system: SystemAuthorities?
         var certificate: CertificateFile?
         var key: CertificateFile?
     }
 
-    /// Decoding a trust store of the system's size takes a tenth of a second, so all clients of the process share the
+    /// Decoding a large trust store or an encrypted key is slow, so all clients of the process share the
     /// contexts. The most recently used one comes last.
     private static let contexts = Locked<[(source: Source, context: Context)]>([])
     private static let maximumContexts = 16
@@ -76,11 +80,11 @@ struct NIOTLSConnector: Sendable {
 
     /// Reads the files, which can block.
     func makeClient(host: String) throws(ConnectionFailure) -> Client {
-        let (host, source, now) = (try TLSHostName(host), try readFiles(), Int(time(nil)))
+        let (host, source) = (try TLSHostName(host), try readFiles())
         // Hold the lock while decoding, so that concurrent handshakes wait for one result.
         let context = try Self.contexts.withLock { contexts throws(ConnectionFailure) in
-            let known = contexts.first { $0.source == source && now < $0.context.validUntil }?.context
-            let context = if let known { known } else { try Context(source, now: now) }
+            let known = contexts.first { $0.source == source }?.context
+            let context = if let known { known } else { try Context(source) }
             contexts = contexts.filter { $0.source.settings != source.settings }.suffix(Self.maximumContexts - 1)
             contexts.append((source, context))
             return context
@@ -88,22 +92,10 @@ struct NIOTLSConnector: Sendable {
         return Client(context: context, host: host)
     }
 
-    /// Makes the next connection load the system's trust store again, whose changes are not detected otherwise.
-    static func discard(_ context: Context) {
-        // The event loop must not wait while another context is decoded. The next failure tries again.
-        contexts.withLockIfAvailable { $0.removeAll { $0.context === context } }
-    }
-
     private func readFiles() throws(ConnectionFailure) -> Source {
-        func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
         var source = Source(settings: settings)
         if settings.authorityFile.isEmpty {
-            source.authorities = variable("SSL_CERT_FILE").flatMap {
-                try? CertificateFile($0, role: "system's trust store")
-            }
-            source.directory = variable("SSL_CERT_DIR")?.split(separator: ":").map(String.init).first {
-                access($0, R_OK) == 0
-            }
+            source.system = SystemAuthorities()
         } else {
             source.authorities = try CertificateFile(settings.authorityFile, role: "authority file")
         }
@@ -112,63 +104,6 @@ struct NIOTLSConnector: Sendable {
         let isCombined = settings.keyFile.isEmpty || settings.keyFile == settings.certificateFile
         source.key = isCombined ? source.certificate : try CertificateFile(settings.keyFile, role: "key file")
         return source
-    }
-}
-
-extension TLSConfiguration {
-    /// Sets the trust roots, and returns the certificates of the authority file.
-    fileprivate mutating func trust(_ source: NIOTLSConnector.Source, now: Int) throws(ConnectionFailure)
-        -> [CertificateDetails]
-    {
-        guard let file = source.authorities, !source.settings.authorityFile.isEmpty else {
-            let listed = try? source.authorities?.certificates(password: "")
-            trustRoots = source.directory.map { .file($0) } ?? (listed == nil ? .default : .certificates([]))
-            additionalTrustRoots = listed.map { [.certificates($0)] } ?? []
-            return []
-        }
-        let authorities = try file.certificates(password: source.settings.authorityPassword)
-            .compactMap(CertificateDetails.init)
-        // BoringSSL checks nothing about a trust anchor, not even that it may sign certificates.
-        let anchors = authorities.filter { $0.isAuthority && $0.defect(at: now) == nil }
-        trustRoots = .certificates(anchors.map { $0.trustAnchor ?? $0.certificate })
-        return authorities
-    }
-
-    /// Sets the client's certificate and key, and returns the certificate.
-    fileprivate mutating func present(
-        _ source: NIOTLSConnector.Source, completingChainFrom authorities: [CertificateDetails]
-    ) throws(ConnectionFailure) -> CertificateDetails? {
-        guard let file = source.certificate, let keyFile = source.key else { return nil }
-        var chain = try file.certificates(password: source.settings.keyPassword).compactMap(CertificateDetails.init)
-        privateKey = .privateKey(try keyFile.privateKey(password: source.settings.keyPassword))
-        guard let own = chain.first else { throw file.failure("a certificate in it is damaged or incomplete") }
-        if own.hasWeakKey {
-            throw file.failure("its key is too weak; reissue it with an EC key, or an RSA key of at least 2048 bits")
-        }
-        if own.hasWeakSignature, !own.isSelfIssued {
-            throw file.failure("it is signed with a weak hash such as SHA-1; reissue it with SHA-256")
-        }
-        // Without a chain in the file, look for the issuers among the authorities, as OpenSSL does.
-        if chain.count == 1 {
-            while let last = chain.last, !last.isSelfIssued, chain.count <= authorities.count,
-                let issuer = authorities.first(where: { $0.subject == last.issuer })
-            {
-                chain.append(issuer)
-            }
-        }
-        certificateChain = chain.map { .certificate($0.certificate) }
-        return own
-    }
-}
-
-extension CertificateDetails {
-    /// The certificate, marked as trusted for servers. BoringSSL otherwise ends a chain only at a root, whereas Java and
-    /// the C transport trust every certificate in the authority file.
-    fileprivate var trustAnchor: NIOSSLCertificate? {
-        // This is OpenSSL's X509_CERT_AUX structure, with serverAuth as its only trusted usage.
-        let trust: [UInt8] = [0x30, 12, 0x30, 10, 6, 8, 0x2B, 6, 1, 5, 5, 7, 3, 1]
-        let document = PEMDocument(type: "TRUSTED CERTIFICATE", derBytes: encoding + trust)
-        return try? NIOSSLCertificate.fromPEMBytes(Array(document.pemString.utf8)).first
     }
 }
 #endif

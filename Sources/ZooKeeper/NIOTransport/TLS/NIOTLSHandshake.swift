@@ -1,87 +1,71 @@
 #if NIOTransport
 import NIOCore
 import NIOSSL
+import X509
 
-#if canImport(Glibc)
-import Glibc
-#elseif canImport(Musl)
-import Musl
+#if canImport(FoundationEssentials)
+import FoundationEssentials
 #else
-import Darwin
+import Foundation
 #endif
 
-/// Verifies the server of one TLS connection, and explains the connection's failures. Use it only on the event loop.
-///
-/// BoringSSL verifies the chain. This class adds the checks that OpenSSL makes for the C transport: the host name, and
-/// the strength of keys and hashes.
+/// Connects one TLS handshake to the ``ServerVerifier``, and explains its failures. Use it only on the event loop.
 final class NIOTLSHandshake {
+    /// Runs the verifier's async code on the event loop, so that a busy thread pool cannot delay a reconnect.
+    private final class LoopExecutor: TaskExecutor {
+        let loop: any NIOCore.EventLoop
+
+        init(_ loop: any NIOCore.EventLoop) { self.loop = loop }
+
+        func enqueue(_ job: consuming ExecutorJob) {
+            let job = UnownedJob(job)
+            loop.execute { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+        }
+    }
+
     private let client: NIOTLSConnector.Client
     private weak var handler: NIOSSLClientHandler?
-    /// Why the handshake was aborted.
-    private var rejection: ConnectionFailure?
-    /// Why the chain is invalid. That does not matter if the server's own certificate is in the authority file.
-    private var chainFailure: ConnectionFailure?
+    private var verdict: Result<NIOSSLVerificationResult, any Error>?
 
     private var settings: TLS { client.context.settings }
-    private var now: Int { Int(time(nil)) }
 
     init(_ client: NIOTLSConnector.Client) { self.client = client }
 
     func makeHandler() throws -> NIOSSLClientHandler {
-        let factory: any VerifyingHandlerFactory.Type = NIOSSLClientHandler.self
-        let handler = try factory.make(client.context.context, client.host.isServerName ? client.host.text : nil) {
-            [weak self] result, certificate in
-            guard let self else { return .failed }
-            verify(certificate, isVerified: result == .certificateVerified)
-            return rejection == nil ? .certificateVerified : .failed
+        let (context, name) = (client.context.context, client.host.isServerName ? client.host.text : nil)
+        guard let store = client.context.store else {
+            let handler = try NIOSSLClientHandler(context: context, serverHostname: name)
+            self.handler = handler
+            return handler
         }
-        self.handler = handler
-        return handler
+        let verifier = ServerVerifier(store: store, settings: settings, host: client.host)
+        let verify: NIOSSLCustomVerificationCallback = { [weak self] certificates, promise in
+            promise.futureResult.assumeIsolated().whenComplete { self?.verdict = $0 }
+            Task.detached(executorPreference: LoopExecutor(promise.futureResult.eventLoop)) {
+                do {
+                    try await verifier.verify(certificates.map { try $0.toDERBytes() })
+                    promise.succeed(.certificateVerified)
+                } catch {
+                    promise.fail(error)
+                }
+            }
+        }
+        return try NIOSSLClientHandler(context: context, serverHostname: name, customVerificationCallback: verify)
     }
 
     /// Returns the reason to reject a server whose handshake has completed. Call this before sending any data.
     func checkServer() -> ConnectionFailure? {
-        guard let own = handler?.peerCertificate.flatMap(CertificateDetails.init) else { return Self.unreadable }
-        if let failure = isTrusted(own) ? own.defect(at: now) : chainFailure { return failure }
-        guard !settings.verifiesHostName || own.isValid(for: client.host) else {
-            return .serverCertificateDoesNotList(client.host.text)
-        }
-        return nil
-    }
-
-    private static let unreadable = ConnectionFailure.invalidServerCertificate("it is not encoded in DER")
-
-    private func isTrusted(_ details: CertificateDetails) -> Bool {
-        client.context.authorities.contains { $0.encoding == details.encoding }
-    }
-
-    /// Checks one certificate of the chain, whose position in it is unknown.
-    private func verify(_ certificate: NIOSSLCertificate, isVerified: Bool) {
-        guard let details = CertificateDetails(certificate) else { return rejection = Self.unreadable }
-        chainFailure = chainFailure ?? failure(of: details, isVerified: isVerified)
-        // Continue only if the server's own certificate may turn out to be trusted.
-        if !isTrusted(details), client.context.authorities.allSatisfy(\.isAuthority) { rejection = chainFailure }
-    }
-
-    /// BoringSSL does not say why it has rejected a certificate, so this infers the cause.
-    private func failure(of details: CertificateDetails, isVerified: Bool) -> ConnectionFailure? {
-        if let defect = details.defect(at: now) { return defect }
-        if details.hasWeakSignature, !isTrusted(details), !details.isSelfIssued { return .serverCertificateHasWeakHash }
-        if isVerified { return nil }
-        let issuers = client.context.authorities.filter { $0.isAuthority && $0.subject == details.issuer }
-        let defects = issuers.compactMap { $0.defect(at: now) }
-        if defects.count == issuers.count, let defect = defects.first { return defect }
-        if settings.authorityFile.isEmpty { NIOTLSConnector.discard(client.context) }
-        return .unknownAuthority(
-            "no trusted certificate verifies it", issuer: details.issuerText, isChainComplete: details.isSelfIssued,
-            settings)
+        if case .success = verdict { return nil }
+        // The operating system has verified only the chain.
+        let own = try? (handler?.peerCertificate?.toDERBytes()).flatMap(EncodedCertificate.init)?.decoded()
+        return own.map(client.host.isListed) == true ? nil : .serverCertificateDoesNotList(client.host.text)
     }
 
     // MARK: Failures
 
     func explain(_ error: any Error) -> ConnectionFailure {
-        if let rejection { return rejection }
-        let reason = Self.reason(for: error)
+        if case .failure(let rejection as ConnectionFailure) = verdict { return rejection }
+        var reason = Self.reason(for: error)
         if error is ChannelError || error is NIOSSLCloseTimedOutError || error as? NIOSSLError == .uncleanShutdown
             || reason.contains("eof during")
         {
@@ -91,8 +75,11 @@ final class NIOTLSHandshake {
         if reason == "certificate verify failed" { return .invalidServerCertificate("the system does not trust it") }
         let certificate = client.context.clientCertificate.map {
             ConnectionFailure.ClientCertificate(
-                subject: $0.subjectText, allowsClientAuthentication: $0.allows(.client),
-                isExpired: $0.isExpired(at: now))
+                subject: $0.subject.text, allowsClientAuthentication: $0.allows(.clientAuth) || $0.allows(.any),
+                isExpired: $0.notValidAfter < Date())
+        }
+        if reason.contains("handshake failure") || reason == "decode error" || reason == "unsupported algorithm" {
+            reason += "; for the server's key, \(ConnectionFailure.supportedKeys)"
         }
         return .tls(reason: reason, alert: Self.alert(in: reason), certificate: certificate, settings)
     }
@@ -110,23 +97,6 @@ final class NIOTLSHandshake {
         let (handshakeFailure, badCertificate) = (40, 42)
         if reason.contains("handshake failure") { return handshakeFailure }
         return ["certificate", "unknown ca", "access denied"].contains { reason.contains($0) } ? badCertificate : nil
-    }
-}
-
-/// Calls a deprecated initializer without a warning. It is the only one that shows the chain while BoringSSL still
-/// verifies it. The callback of its replacement would have to do the whole verification itself.
-private protocol VerifyingHandlerFactory {
-    static func make(_ context: NIOSSLContext, _ serverName: String?, verify: @escaping NIOSSLVerificationCallback)
-        throws
-        -> NIOSSLClientHandler
-}
-
-extension NIOSSLClientHandler: VerifyingHandlerFactory {
-    @available(*, deprecated)
-    fileprivate static func make(
-        _ context: NIOSSLContext, _ serverName: String?, verify: @escaping NIOSSLVerificationCallback
-    ) throws -> NIOSSLClientHandler {
-        try NIOSSLClientHandler(context: context, serverHostname: serverName, verificationCallback: verify)
     }
 }
 #endif

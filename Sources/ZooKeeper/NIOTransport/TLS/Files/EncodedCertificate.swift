@@ -1,0 +1,105 @@
+#if NIOTransport
+import Crypto
+import SwiftASN1
+import X509
+
+/// A certificate of which only the subject has been decoded. Most certificates of a trust store are never needed.
+struct EncodedCertificate: Sendable {
+    let node: ASN1Node
+    let subject: X509.DistinguishedName
+    /// Whether OpenSSL's trust settings, which can follow a certificate in a file, allow or deny its use for servers.
+    private(set) var isTrustedForServers: Bool?
+
+    init?(_ bytes: [UInt8]) {
+        guard let parts = try? DER.parse(.der(fields: [bytes])), let node = parts[0], node.children.count == 3,
+            let subject = Self.fields(of: node).dropFirst(4).first.flatMap({
+                try? X509.DistinguishedName(derEncoded: $0)
+            })
+        else { return nil }
+        (self.node, self.subject) = (node, subject)
+        for list in parts[1]?.children ?? [] {
+            let usages = list.children.compactMap { try? ExtendedKeyUsage.Usage(oid: .init(derEncoded: $0)) }
+            let listsServers = usages.contains(.serverAuth) || usages.contains(.any)
+            if list.identifier == .sequence { isTrustedForServers = listsServers }
+            if list.identifier.tagNumber == 0, listsServers { isTrustedForServers = false }
+        }
+    }
+
+    /// Returns the signed fields that follow the optional version; see RFC 5280, section 4.1.
+    private static func fields(of node: ASN1Node) -> ArraySlice<ASN1Node> {
+        node[0]?.children.drop { $0.identifier.tagClass == .contextSpecific } ?? []
+    }
+
+    var bytes: [UInt8] { Array(node.encodedBytes) }
+
+    /// swift-certificates cannot decode a certificate whose signature algorithm it lacks, even if it is a root, whose
+    /// signature does not matter. Such a signature is labelled as RSA with SHA-256, as which it cannot be valid.
+    func decoded() throws(ConnectionFailure) -> Certificate {
+        if let certificate = try? Certificate(derEncoded: node) { return certificate }
+        do {
+            var fields = node.children.map { Array($0.encodedBytes) }
+            let algorithm = ASN1ObjectIdentifier.AlgorithmIdentifier.sha256WithRSAEncryption
+            fields[1] = try .der(fields: [.der(algorithm), .der(ASN1Null())])
+            return try Certificate(derEncoded: .der(fields: fields))
+        } catch CryptoKitError.incorrectParameterSize where hasRSAKey {
+            throw .weakRSAKey
+        } catch let error as ASN1Error {
+            throw .unsupported("the encoding of '\(subject.text)' (\(error.code))")
+        } catch {
+            throw .unsupported("the key of '\(subject.text)'; \(ConnectionFailure.supportedKeys)")
+        }
+    }
+
+    private var hasRSAKey: Bool {
+        Self.fields(of: node).dropFirst(5).first?[0]?.kind == .AlgorithmIdentifier.rsaEncryption
+    }
+}
+
+extension Certificate {
+    /// The signature algorithm that the issuer has specified.
+    var declaredAlgorithm: ASN1ObjectIdentifier? {
+        (try? DER.parse(tbsCertificateBytes))?.children.first { $0.identifier == .sequence }?.kind
+    }
+
+    /// Whether the signature uses MD5 or SHA-1.
+    var hasWeakSignature: Bool {
+        signatureAlgorithm == .sha1WithRSAEncryption
+            || ["1.2.840.113549.1.1.4", "1.2.840.10045.4.1"].contains(declaredAlgorithm)
+    }
+
+    var isSelfIssued: Bool { subject.comparisonKey == issuer.comparisonKey }
+}
+
+extension X509.DistinguishedName {
+    var text: String { description.sanitized }
+
+    /// The components without their string types, case and extra spaces, which RFC 5280 ignores.
+    var comparisonKey: [Set<String>] {
+        map { component in
+            Set(
+                component.map { attribute in
+                    let bytes = (String(attribute.value) ?? attribute.value.description).lowercasedASCII
+                    let words = bytes.split(separator: UInt8(ascii: " ")).joined(separator: " ".utf8)
+                    return "\(attribute.type)=" + String(decoding: Array(words), as: UTF8.self)
+                })
+        }
+    }
+
+    func values(of type: ASN1ObjectIdentifier) -> [String] {
+        joined().filter { $0.type == type }.compactMap { String($0.value) }
+    }
+}
+
+extension StringProtocol {
+    var lowercasedASCII: [UInt8] { utf8.map { (65...90).contains($0) ? $0 | 0x20 : $0 } }
+}
+
+extension ConnectionFailure {
+    static let weakRSAKey = serverCertificateHasWeakKey("RSA with fewer than 2048 bits")
+    static let supportedKeys = "use RSA, Ed25519, or one of the named curves P-256, P-384 and P-521"
+
+    static func unsupported(_ feature: String) -> Self {
+        .tls("cannot verify the server's certificate, because the SwiftNIO transport does not support \(feature)")
+    }
+}
+#endif

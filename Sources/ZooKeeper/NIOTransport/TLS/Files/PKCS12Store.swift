@@ -1,0 +1,105 @@
+#if NIOTransport
+import Crypto
+import NIOSSL
+import SwiftASN1
+
+/// The certificates and keys of a PKCS #12 store; see RFC 7292.
+///
+/// swift-nio-ssl's reader aborts the process unless a store has a key and a matching certificate, and it needs
+/// permission to lock memory. It is therefore used only for the ciphers that swift-crypto lacks.
+struct PKCS12Store {
+    enum Kind {
+        static let data: ASN1ObjectIdentifier = "1.2.840.113549.1.7.1"
+        static let key: ASN1ObjectIdentifier = "1.2.840.113549.1.12.10.1.1"
+        static let encryptedKey: ASN1ObjectIdentifier = "1.2.840.113549.1.12.10.1.2"
+        static let certificate: ASN1ObjectIdentifier = "1.2.840.113549.1.12.10.1.3"
+        static let x509: ASN1ObjectIdentifier = "1.2.840.113549.1.9.22.1"
+        static let localKeyID: ASN1ObjectIdentifier = "1.2.840.113549.1.9.21"
+        static let sha256: ASN1ObjectIdentifier = "2.16.840.1.101.3.4.2.1"
+    }
+
+    let file: CertificateFile
+    private(set) var password = ""
+    private(set) var certificates: [[UInt8]] = []
+    private(set) var keyBags: [ASN1Node] = []
+
+    /// Returns the top-level structure, or `nil` if the file has another format.
+    static func structure(of file: CertificateFile) -> ASN1Node? {
+        (try? BER.parse(file.bytes)).flatMap { $0[0]?.integer == 3 && $0[1]?.kind == Kind.data ? $0 : nil }
+    }
+
+    /// Returns `nil` if the file has another format.
+    init?(_ file: CertificateFile, password: String) throws(ConnectionFailure) {
+        guard let store = Self.structure(of: file) else { return nil }
+        self.file = file
+        let contents = store[1, 1]?.bytes ?? []
+        let locked = file.failure(
+            "it is a PKCS #12 store, which needs the correct password and, if it is encrypted, a MAC")
+        if let mac = store[2] {
+            let iterations = mac[2]?.integer ?? 1
+            guard let hash = Self.hash(mac[0, 0]?.kind), PasswordCipher.iterationRange ~= iterations else {
+                throw file.failure(
+                    "the SwiftNIO transport does not support its MAC; export it again with -macalg sha256")
+            }
+            // Tools encode a missing password in two ways.
+            let match = [password, "", nil].firstIndex {
+                Self.mac(of: contents, hash, password: $0, salt: mac[1]?.bytes ?? [], iterations: iterations)
+                    == mac[0, 1]?.bytes
+            }
+            guard let match else { throw locked }
+            if match == 0 { self.password = password }
+        }
+        for part in (try? BER.parse(contents))?.children ?? [] {
+            if part.kind == Kind.data {
+                add(try? BER.parse(part[1]?.bytes ?? []))
+            } else if let cipher = part[1, 0, 1, 1].flatMap(PasswordCipher.init) {
+                guard let bags = cipher.decrypt(part[1, 0, 1, 2]?.bytes ?? [], password: self.password) else {
+                    throw locked
+                }
+                add(bags)
+            } else {
+                certificates += try legacyCertificates(in: part)
+            }
+        }
+    }
+
+    private mutating func add(_ bags: ASN1Node?) {
+        for bag in bags?.children ?? [] {
+            if bag.kind == Kind.certificate { certificates.append(bag[1, 0, 1]?.bytes ?? []) }
+            if bag.kind == Kind.key || bag.kind == Kind.encryptedKey { keyBags.append(bag) }
+        }
+    }
+
+    /// Returns the first key, as OpenSSL does.
+    func privateKey() throws(ConnectionFailure) -> NIOSSLPrivateKey {
+        guard let key = keyBags.first?[1, 0] else { throw file.missingKey }
+        if key[0].flatMap(PasswordCipher.init) == nil, let key = legacyKeyWithUnusualPassword() { return key }
+        return try file.privateKey(der: Array(key.encodedBytes), password: password)
+    }
+
+    private static func hash(_ kind: ASN1ObjectIdentifier?) -> (any HashFunction.Type)? {
+        switch kind {
+        case "1.3.14.3.2.26": Insecure.SHA1.self
+        case Kind.sha256: SHA256.self
+        case "2.16.840.1.101.3.4.2.2": SHA384.self
+        case "2.16.840.1.101.3.4.2.3": SHA512.self
+        default: nil
+        }
+    }
+
+    /// Computes a store's MAC, with the key that appendix B of the RFC derives from the password.
+    static func mac<Hash: HashFunction>(
+        of contents: [UInt8], _: Hash.Type, password: String?, salt: [UInt8], iterations: Int
+    ) -> [UInt8] {
+        func fillingBlocks(_ bytes: [UInt8]) -> [UInt8] {
+            let size = Hash.blockByteCount
+            return (0..<(bytes.count + size - 1) / size * size).map { bytes[$0 % bytes.count] }
+        }
+        let characters: [UInt16] = password.map { Array($0.utf16) + [0] } ?? []
+        let purpose: [UInt8] = [3]
+        var key = [purpose, salt, characters.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }].flatMap(fillingBlocks)
+        for _ in 0..<iterations { key = Hash.hash(data: key).withUnsafeBytes(Array.init) }
+        return Array(HMAC<Hash>.authenticationCode(for: contents, using: SymmetricKey(data: key)))
+    }
+}
+#endif

@@ -1,0 +1,58 @@
+#if NIOTransport
+import Crypto
+import SwiftASN1
+import _CryptoExtras
+
+/// Decrypts keys and stores with PBES2 and AES, which current tools use by default; see RFC 8018 and RFC 7914.
+///
+/// swift-nio-ssl lacks scrypt, and cannot use every password.
+struct PasswordCipher {
+    /// This takes a few seconds, and is far more than any tool's default.
+    static let iterationRange = 1...10_000_000
+
+    private static let keyLengths: [ASN1ObjectIdentifier?: Int] = [
+        "2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 24, "2.16.840.1.101.3.4.1.42": 32,
+    ]
+    private static let hashes: [ASN1ObjectIdentifier?: KDF.Insecure.PBKDF2.HashFunction] = [
+        nil: .insecureSHA1, "1.2.840.113549.2.7": .insecureSHA1, "1.2.840.113549.2.9": .sha256,
+        "1.2.840.113549.2.10": .sha384, "1.2.840.113549.2.11": .sha512,
+    ]
+
+    private let deriveKey: (_ password: [UInt8]) throws -> SymmetricKey
+    private let initializationVector: [UInt8]
+
+    /// Returns `nil` for any other algorithm.
+    init?(_ algorithm: ASN1Node) {
+        let (pbes2, pbkdf2, scrypt): (ASN1ObjectIdentifier, ASN1ObjectIdentifier, ASN1ObjectIdentifier) = (
+            "1.2.840.113549.1.5.13", "1.2.840.113549.1.5.12", "1.3.6.1.4.1.11591.4.11"
+        )
+        guard algorithm.kind == pbes2, let length = Self.keyLengths[algorithm[1, 1]?.kind],
+            let function = algorithm[1, 0],
+            let salt = function[1, 0]?.bytes, let rounds = function[1, 1]?.integer, Self.iterationRange ~= rounds
+        else { return nil }
+        initializationVector = algorithm[1, 1, 1]?.bytes ?? []
+        if function.kind == pbkdf2, let hash = Self.hashes[function[1]?.children.last?.kind] {
+            deriveKey = {
+                try KDF.Insecure.PBKDF2.deriveKey(
+                    from: $0, salt: salt, using: hash, outputByteCount: length, unsafeUncheckedRounds: rounds)
+            }
+        } else if function.kind == scrypt, let blockSize = function[1, 2]?.integer, blockSize > 0,
+            let parallelism = function[1, 3]?.integer, 1...64 ~= parallelism
+        {
+            deriveKey = {
+                try KDF.Scrypt.deriveKey(
+                    from: $0, salt: salt, outputByteCount: length, rounds: rounds, blockSize: blockSize,
+                    parallelism: parallelism, maxMemory: 32 << 20)
+            }
+        } else {
+            return nil
+        }
+    }
+
+    /// Returns the encrypted structure, or `nil` if the password is wrong.
+    func decrypt(_ ciphertext: [UInt8], password: String) -> ASN1Node? {
+        guard !ciphertext.isEmpty, let key = try? deriveKey(Array(password.utf8)) else { return nil }
+        return try? BER.parse(Array(AES._CBC.decrypt(ciphertext, using: key, iv: .init(ivBytes: initializationVector))))
+    }
+}
+#endif

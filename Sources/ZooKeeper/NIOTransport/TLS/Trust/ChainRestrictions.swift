@@ -1,0 +1,97 @@
+#if NIOTransport
+import SwiftASN1
+import X509
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// The rules that OpenSSL enforces for the C transport, but swift-certificates does not. They can only reject a chain.
+enum ChainRestrictions {
+    static let netscapeType: ASN1ObjectIdentifier = "2.16.840.1.113730.1.1"
+
+    static func failure(of chain: [Certificate]) -> ConnectionFailure? {
+        if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
+        for (index, certificate) in chain.enumerated() {
+            if let failure = certificate.validityFailure { return failure }
+            if let problem = problem(of: certificate, above: chain[..<index], isLast: index == chain.count - 1) {
+                return .invalidServerCertificate("'\(certificate.subject.text)' \(problem)")
+            }
+        }
+        return nil
+    }
+
+    private static func problem(of certificate: Certificate, above issued: ArraySlice<Certificate>, isLast: Bool)
+        -> String?
+    {
+        func allows(anyOf bits: UInt8, in identifier: ASN1ObjectIdentifier) -> Bool {
+            guard let value = certificate.extensions[oid: identifier]?.value else { return true }
+            return ((try? ASN1BitString(derEncoded: value))?.bytes.first ?? 0) & bits != 0
+        }
+        guard certificate.allows(.serverAuth) else { return "has an extended key usage that lacks serverAuth" }
+        let (keyExchange, certificateSigning, server): (UInt8, UInt8, UInt8) = (0xA8, 0x04, 0x40)
+        guard let own = issued.first else {
+            return allows(anyOf: keyExchange, in: .X509ExtensionID.keyUsage) && allows(anyOf: server, in: netscapeType)
+                ? nil : "has a key usage or type that excludes TLS servers"
+        }
+        guard allows(anyOf: certificateSigning, in: .X509ExtensionID.keyUsage) else {
+            return "has a key usage that lacks keyCertSign"
+        }
+        // Only a root from before extensions existed may sign without being marked as an authority.
+        if certificate.version != .v3, !isLast || !certificate.isSelfIssued { return "is not marked as a CA" }
+        guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
+        let hosts = own.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
+        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.directoryAndMailNames)
+        return names.first { name in
+            let permissions = constraints.permittedSubtrees.compactMap(name.isWithin)
+            return !permissions.isEmpty && !permissions.contains(true)
+                || constraints.excludedSubtrees.contains { name.isWithin($0) == true }
+        }.map { "has name constraints that exclude \($0)".sanitized }
+    }
+}
+
+extension Certificate {
+    var validityFailure: ConnectionFailure? {
+        Date() < notValidBefore
+            ? .serverCertificateNotValidYet : Date() > notValidAfter ? .serverCertificateExpired : nil
+    }
+
+    func allows(_ usage: ExtendedKeyUsage.Usage) -> Bool {
+        guard let value = extensions[oid: .X509ExtensionID.extendedKeyUsage]?.value else { return true }
+        return (try? DER.parse(value))?.children.contains { (try? .init(oid: .init(derEncoded: $0))) == usage } == true
+    }
+
+    fileprivate var directoryAndMailNames: [GeneralName] {
+        (subject.isEmpty ? [] : [.directoryName(subject)])
+            + subject.values(of: .RDNAttributeType.emailAddress).map(GeneralName.rfc822Name)
+            + (alternativeNames ?? []).filter(\.isDirectoryOrMailName)
+    }
+}
+
+extension GeneralName {
+    /// swift-certificates cannot evaluate constraints on these names.
+    var isDirectoryOrMailName: Bool {
+        switch self {
+        case .directoryName, .rfc822Name: true
+        default: false
+        }
+    }
+
+    /// Returns `nil` if the constraint applies to another type of name; see RFC 5280, section 4.2.1.10.
+    fileprivate func isWithin(_ subtree: GeneralName) -> Bool? {
+        func ends(_ name: String, with base: String, after separator: String) -> Bool {
+            let suffix = base.isEmpty || base.hasPrefix(".") ? base : separator + base
+            return name.lowercasedASCII == base.lowercasedASCII
+                || name.lowercasedASCII.reversed().starts(with: suffix.lowercasedASCII.reversed())
+        }
+        return switch (self, subtree) {
+        case (.dnsName(let name), .dnsName(let base)): ends(name, with: base, after: ".")
+        case (.rfc822Name(let name), .rfc822Name(let base)): ends(name, with: base, after: "@")
+        case (.directoryName(let name), .directoryName(let base)): name.comparisonKey.starts(with: base.comparisonKey)
+        default: nil
+        }
+    }
+}
+#endif

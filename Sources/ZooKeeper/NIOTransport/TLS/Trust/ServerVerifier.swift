@@ -1,0 +1,83 @@
+#if NIOTransport
+import SwiftASN1
+import X509
+
+/// Decides whether to trust a server. It does so only if swift-certificates validates a chain, and the package's own
+/// ``ChainRestrictions`` do not reject that chain.
+struct ServerVerifier: Sendable {
+    /// Lets these extensions be critical. Like OpenSSL, the client ignores certificate policies and revocation lists.
+    private struct KnownExtensions: VerifierPolicy {
+        static let all: [ASN1ObjectIdentifier] =
+            [15, 17, 19, 30, 31, 32, 33, 36, 37, 54].map { [2, 5, 29, $0] } + [ChainRestrictions.netscapeType]
+
+        var verifyingCriticalExtensions: [ASN1ObjectIdentifier] { Self.all }
+
+        func chainMeetsPolicyRequirements(chain: UnverifiedCertificateChain) -> PolicyEvaluationResult { .meetsPolicy }
+    }
+
+    let store: TrustStore
+    let settings: TLS
+    let host: TLSHostName
+
+    /// Returns only if the server that has sent these certificates is trusted.
+    func verify(_ encodings: [[UInt8]]) async throws(ConnectionFailure) {
+        guard let own = encodings.first.flatMap(EncodedCertificate.init) else { throw .unsupported("its encoding") }
+        let candidates = try store.candidates(
+            for: own, sentWith: encodings.dropFirst().compactMap(EncodedCertificate.init))
+        var failure: ConnectionFailure?
+        for chain in candidates.chains {
+            if let restriction = ChainRestrictions.failure(of: chain) {
+                // Do not blame an unrelated authority that has the same name.
+                if chain.contains(where: \.hasWeakSignature) || EquivalentChain.hasValidSignatures(chain) { failure = failure ?? restriction }
+                continue
+            }
+            switch await Self.validate(EquivalentChain.make(from: chain) ?? chain) {
+            case .validCertificate:
+                guard !settings.verifiesHostName || host.isListed(in: chain[0]) else {
+                    throw .serverCertificateDoesNotList(host.text)
+                }
+                return
+            case .couldNotValidate(let violations): failure = failure ?? Self.explain(violations.first, chain)
+            }
+        }
+        throw failure ?? candidates.failure
+            ?? .unknownAuthority(
+                "no trusted certificate verifies it", issuer: candidates.top.issuer.text,
+                isChainComplete: candidates.top.isSelfIssued, settings)
+    }
+
+    private static func validate(_ chain: [Certificate]) async -> CertificateValidationResult {
+        var verifier = Verifier(rootCertificates: CertificateStore(chain.suffix(1))) {
+            KnownExtensions()
+            // A certificate that is trusted itself has no path to validate, and need not be an authority.
+            if chain.count > 1 { RFC5280Policy() }
+        }
+        return await verifier.validate(leaf: chain[0], intermediates: CertificateStore(chain.dropFirst().dropLast()))
+    }
+
+    /// Returns `nil` if the chain's only fault is a wrong signature.
+    private static func explain(_ violation: CertificateValidationResult.PolicyFailure?, _ chain: [Certificate])
+        -> ConnectionFailure?
+    {
+        if let violation {
+            let reason = violation.chain.reduce("\(violation.policyFailureReason)") {
+                $0.replacing("\($1)", with: "'\($1.subject)'")
+            }
+            return .invalidServerCertificate(String(reason.prefix(400)).sanitized)
+        }
+        if let unknown = chain.flatMap(\.extensions).first(where: {
+            $0.critical && !KnownExtensions.all.contains($0.oid)
+        }) {
+            return .invalidServerCertificate("its chain has the unknown critical extension \(unknown.oid)")
+        }
+        return chain.dropLast().first {
+            $0.signatureAlgorithm == .sha256WithRSAEncryption
+                && $0.declaredAlgorithm != .AlgorithmIdentifier.sha256WithRSAEncryption
+        }.map {
+            .unsupported(
+                "the signature of '\($0.subject.text)', or another key has made it; use SHA-256, SHA-384 or SHA-512, and "
+                    + "for RSA-PSS a salt as long as the hash")
+        }
+    }
+}
+#endif

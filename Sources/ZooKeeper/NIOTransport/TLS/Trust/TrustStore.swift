@@ -1,0 +1,91 @@
+#if NIOTransport
+import SwiftASN1
+import X509
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// The trusted certificates. It proposes the chains that could link a server to one of them, and verifies nothing.
+struct TrustStore: Sendable {
+    /// The chains to verify, each of which starts with the server's certificate and ends with a trusted one.
+    struct Candidates {
+        var chains: [[Certificate]] = []
+        /// The last certificate for which an issuer was sought.
+        var top: Certificate
+        /// Why a certificate that might have completed a chain is unusable.
+        var failure: ConnectionFailure?
+    }
+
+    private static let maximumChainLength = 16
+
+    private let bySubject: [[Set<String>]: [EncodedCertificate]]
+    /// Whether a certificate is trusted even if it is not a root. The system's store may only supply intermediates.
+    private let trustsIntermediates: Bool
+
+    init(_ certificates: [EncodedCertificate], trustsIntermediates: Bool) {
+        bySubject = Dictionary(grouping: certificates, by: \.subject.comparisonKey)
+        self.trustsIntermediates = trustsIntermediates
+    }
+
+    subscript(subject: X509.DistinguishedName) -> [EncodedCertificate] { bySubject[subject.comparisonKey] ?? [] }
+
+    /// Follows one issuer for each certificate, as OpenSSL does. A server therefore cannot cause an exponential search.
+    func candidates(for own: EncodedCertificate, sentWith others: [EncodedCertificate]) throws(ConnectionFailure)
+        -> Candidates
+    {
+        var path = [try own.decoded()]
+        var result = Candidates(top: path[0])
+        func issuers(among entries: [EncodedCertificate]) -> [(entry: EncodedCertificate, certificate: Certificate)] {
+            entries.compactMap { entry in
+                do throws(ConnectionFailure) {
+                    let certificate = try entry.decoded()
+                    return result.top.identifies(issuer: certificate) && !path.contains(certificate)
+                        ? (entry, certificate) : nil
+                } catch {
+                    result.failure = error
+                    return nil
+                }
+            }
+        }
+        let sent = TrustStore(Array(others.prefix(2 * Self.maximumChainLength)), trustsIntermediates: false)
+        if self[own.subject].contains(where: { $0.bytes == own.bytes && trusts($0, path[0]) }) {
+            result.chains = [path]
+        }
+        while path.count < Self.maximumChainLength {
+            let stored = issuers(among: self[result.top.issuer])
+            let denied = stored.filter { $0.entry.isTrustedForServers == false }.map(\.certificate.publicKey)
+            if !denied.isEmpty {
+                result.failure = .invalidServerCertificate(
+                    "'\(result.top.issuer.text)' is marked as not trusted for servers")
+            }
+            let allowed = stored.filter { !denied.contains($0.certificate.publicKey) }
+            result.chains += allowed.filter(trusts).map { path + [$0.certificate] }
+            let usedKeys = denied + path.dropFirst().map(\.publicKey)
+            let next = (issuers(among: sent[result.top.issuer]) + stored.filter { !trusts($0.entry, $0.certificate) })
+                .map(\.certificate).filter { !usedKeys.contains($0.publicKey) }
+            guard let issuer = next.first(where: { $0.validityFailure == nil }) ?? next.first else { break }
+            path.append(issuer)
+            result.top = issuer
+        }
+        return result
+    }
+
+    private func trusts(_ entry: EncodedCertificate, _ certificate: Certificate) -> Bool {
+        entry.isTrustedForServers
+            ?? (trustsIntermediates || certificate.isSelfIssued && certificate.identifies(issuer: certificate))
+    }
+}
+
+extension Certificate {
+    /// Returns `false` if this certificate's authority key identifier specifies another issuer.
+    func identifies(issuer: Certificate) -> Bool {
+        guard let wanted = try? extensions.authorityKeyIdentifier else { return true }
+        let actual = (try? issuer.extensions.subjectKeyIdentifier)?.keyIdentifier
+        return (wanted.keyIdentifier == nil || actual == nil || wanted.keyIdentifier == actual)
+            && [nil, issuer.serialNumber].contains(wanted.authorityCertSerialNumber)
+    }
+}
+#endif

@@ -1,0 +1,56 @@
+/// A server, the client's files, and the result that each transport must give.
+///
+/// The script starts with the chain `root`, `issuer`, `server`, and with `client`, which `root` has issued. The client
+/// trusts the file `trusted`, or else `root.pem`. The server sends the file `chain`, or else `issuer.pem`. If the
+/// script writes `identity`, and optionally `key`, the server requires a client certificate.
+struct TrustCase: Sendable {
+    enum Outcome {
+        case accepted
+        /// Both transports fail, and SwiftNIO's error contains this text.
+        case rejected(String)
+        /// Only SwiftNIO fails. Platforms.md must list the difference.
+        case stricter(String)
+    }
+
+    /// `ca NAME ISSUER [EXTENSIONS]` and `leaf NAME ISSUER [EXTENSIONS]` write a certificate, and keep an existing key.
+    static let functions = """
+        sign() {
+            name=$1 signer="-CA $2.pem -CAkey $2.key"; [ $2 != - ] || signer=; shift 2
+            [ -e $name.key ] || curve $name prime256v1
+            printf '%s\\n' '[req]' "string_mask=${mask:-utf8only}" '[added]' "$@" '[shop]' O=Shop >config
+            openssl req -x509 -config config -extensions added -key $name.key -subj "${subject:-/CN=${name%-*}}" \\
+                $signer ${with:-} -out $name.pem
+        }
+        ca() { sign "$@" basicConstraints=critical,CA:TRUE; }
+        leaf() { sign "$@" $local; }
+        named() { sign server issuer "subjectAltName=$1"; }
+        constrain() { ca issuer root "nameConstraints=critical,$1"; }
+        curve() { openssl ecparam -genkey -noout -name $2 ${3:-} -out $1.key; }
+        key() { openssl genpkey -algorithm $2 ${3:+-pkeyopt rsa_keygen_bits:$3} -out $1.key; }
+        rsa() { cp rsa.key $1.key; }
+        reissue() { ca root -; ca issuer root; leaf server issuer; }
+        expire() {
+            openssl x509 -x509toreq -copy_extensions copy -in $1.pem -key $1.key |
+                openssl x509 -req -copy_extensions copy -CA $2.pem -CAkey $2.key -days -1 -out expired
+            mv expired ${3:-$1}.pem
+        }
+        version1() { openssl x509 -new -subj /CN=$1 -key $1.key -out $1.pem; }
+        store() { openssl pkcs12 -export -passout "pass:$password" "$@"; }
+        bundle() { store -in client.pem -inkey client.key -out identity "$@"; }
+        convert() { cp client.pem identity; openssl "$@" -in client.key -passout "pass:$password" -out key; }
+        pss='-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen'
+        """
+
+    var outcome: Outcome
+    var script: String
+    var host: String
+    var password: String
+    var serverOptions: [String]
+
+    init(
+        _ outcome: Outcome, _ script: String, host: String = "127.0.0.1", password: String = "secret",
+        server: [String] = []
+    ) {
+        (self.outcome, self.script, self.host, self.password, serverOptions) = (outcome, script, host, password, server)
+    }
+}
