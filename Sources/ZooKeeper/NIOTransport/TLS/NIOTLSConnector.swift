@@ -92,6 +92,12 @@ struct NIOTLSConnector: Sendable {
         return Client(context: context, host: host)
     }
 
+    /// Makes the next connection load the system's trust store again, because a file in its directories may have changed.
+    static func discard(_ context: Context) {
+        // The event loop must not wait while another context is decoded. The next failure tries again.
+        contexts.withLockIfAvailable { $0.removeAll { $0.context === context && $0.source.system != nil } }
+    }
+
     private func readFiles() throws(ConnectionFailure) -> Source {
         var source = Source(settings: settings)
         if settings.authorityFile.isEmpty {

@@ -58,18 +58,25 @@ final class NIOTLSHandshake {
         if case .success = verdict { return nil }
         // The operating system has verified only the chain.
         let own = try? (handler?.peerCertificate?.toDERBytes()).flatMap(EncodedCertificate.init)?.decoded()
-        return own.map(client.host.isListed) == true ? nil : .serverCertificateDoesNotList(client.host.text)
+        guard let own else { return .unsupported("its key or encoding") }
+        return client.host.isListed(in: own) ? nil : .serverCertificateDoesNotList(client.host.text)
     }
 
     // MARK: Failures
 
     func explain(_ error: any Error) -> ConnectionFailure {
-        if case .failure(let rejection as ConnectionFailure) = verdict { return rejection }
+        if case .failure(let rejection as ConnectionFailure) = verdict {
+            NIOTLSConnector.discard(client.context)
+            return rejection
+        }
         var reason = Self.reason(for: error)
         if error is ChannelError || error is NIOSSLCloseTimedOutError || error as? NIOSSLError == .uncleanShutdown
             || reason.contains("eof during")
         {
             return .closed
+        }
+        if reason == "key usage bit incorrect" {
+            return .invalidServerCertificate("its key usage lacks digitalSignature")
         }
         // On macOS, the system's trust store verifies the chain by itself.
         if reason == "certificate verify failed" { return .invalidServerCertificate("the system does not trust it") }

@@ -99,7 +99,7 @@ struct KerberosSource: Sendable {
         }
         guard status == 0 else { return nil }
         let (name, type) = (String(decoding: text.prefix { $0 != 0 }, as: UTF8.self), "FILE:")
-        return name.hasPrefix(type) && access(String(name.dropFirst(type.count)), F_OK) != 0 ? nil : name
+        return name.hasPrefix(type) && access(String(name.dropFirst(type.count)), R_OK) != 0 ? nil : name
     }
 }
 #endif

@@ -34,6 +34,11 @@ extension TrustCase {
 
     /// The length and order of chains, validity, renewals and cross-signing.
     static let paths: [TrustCase] = [
+        TrustCase(
+            .rejected("serverAuth"),
+            "cp issuer.pem chain; ca issuer root extendedKeyUsage=clientAuth; cat root.pem issuer.pem >trusted"),
+        TrustCase(.rejected("unknown authority"), "subject=/CN=root leaf server root authorityKeyIdentifier=none"),
+        TrustCase(.stricter("encoding"), "with='-set_serial -5' leaf server issuer"),
         TrustCase(.accepted, "leaf server root"),
         TrustCase(
             .accepted, "ca a issuer; ca b a; ca c b; leaf server c; cat a.pem root.pem c.pem issuer.pem b.pem >chain"),
@@ -72,6 +77,8 @@ extension TrustCase {
 
     /// Basic constraints, usages and policies.
     static let extensions: [TrustCase] = [
+        TrustCase(.stricter("digitalSignature"), "rsa server; leaf server issuer keyUsage=keyEncipherment"),
+        TrustCase(.stricter("encoding"), "leaf server issuer 2.25.329800735698586629295641978511506172918=ASN1:NULL"),
         TrustCase(.rejected("not marked as a CA"), "sign issuer root basicConstraints=CA:FALSE"),
         TrustCase(.rejected("not marked as a CA"), "leaf issuer root"),
         TrustCase(.rejected("not marked as a CA"), "sign root - basicConstraints=CA:FALSE"),
@@ -103,6 +110,12 @@ extension TrustCase {
 
     /// Host names and name constraints.
     static let names: [TrustCase] = [
+        TrustCase(.accepted, "mask=default subject=/CN=zk_1 leaf server issuer", host: "zk_1"),
+        TrustCase(.accepted, "mask=pkix subject=/CN=zk_1 leaf server issuer", host: "zk_1"),
+        TrustCase(.accepted, "constrain 'permitted;otherName:msUPN;UTF8:@shop'"),
+        TrustCase(
+            .rejected("name constraints"),
+            "constrain 'permitted;otherName:msUPN;UTF8:@shop'; named 'IP:127.0.0.1,otherName:msUPN;UTF8:a@b'"),
         TrustCase(.accepted, "named DNS:ZK.shop.test", host: "zk.shop.test"),
         TrustCase(.accepted, "subject=/ named critical,DNS:zk.shop.test", host: "zk.shop.test"),
         TrustCase(.accepted, "named DNS:shop_zk_1", host: "shop_zk_1"),

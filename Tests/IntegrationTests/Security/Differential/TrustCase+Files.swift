@@ -1,6 +1,8 @@
 extension TrustCase {
     /// The forms in which authorities are distributed.
     static let authorityFiles: [TrustCase] = [
+        TrustCase(.rejected("damaged"), "head -c -1 root.pem | cat - client.pem >trusted"),
+        TrustCase(.accepted, "(openssl x509 -in root.pem -outform DER; echo) >trusted"),
         TrustCase(.accepted, "openssl x509 -in root.pem -outform DER -out trusted"),
         TrustCase(.accepted, "for name in client root; do openssl x509 -in $name.pem -outform DER; done >trusted"),
         TrustCase(.accepted, "openssl x509 -in root.pem -text | cat client.key - >trusted"),
@@ -30,6 +32,8 @@ extension TrustCase {
 
     /// The forms of the client's certificate and key.
     static let clientFiles: [TrustCase] = [
+        TrustCase(.accepted, "convert pkcs8 -topk8 -outform DER; echo >>key"),
+        TrustCase(.accepted, "bundle; echo >>identity"),
         TrustCase(.accepted, "printf '\\357\\273\\277' | cat - client.key client.pem >identity"),
         TrustCase(.accepted, "rsa client; leaf client root; convert rsa -traditional -aes256"),
         TrustCase(.accepted, "curve client secp521r1; leaf client root; convert pkey"),

@@ -3,6 +3,14 @@ import SwiftASN1
 
 /// Reads structures by position. A missing field is `nil` or empty, so no input can cause a trap.
 extension ASN1Node {
+    /// Returns the structures in a binary file, to which an editor may have added a line break.
+    static func all(in bytes: [UInt8]) -> [ASN1Node] {
+        for extra in 0...2 where bytes.first == 0x30 {
+            if let list = try? BER.parse(.der(fields: [bytes.dropLast(extra)])) { return list.children }
+        }
+        return []
+    }
+
     var children: [ASN1Node] {
         if case .constructed(let nodes) = content { Array(nodes) } else { [] }
     }

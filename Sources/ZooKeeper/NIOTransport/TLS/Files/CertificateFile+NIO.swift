@@ -14,18 +14,19 @@ extension CertificateFile {
     func certificates(password: String) throws(ConnectionFailure) -> [EncodedCertificate] {
         try rejectJavaKeyStore()
         let encodings = try PKCS12Store(self, password: password)?.certificates ?? pemBlocks(labelled: "CERTIFICATE")
-        let certificates = encodings.compactMap(EncodedCertificate.init)
-        guard certificates.count == encodings.count else {
-            throw failure("a certificate in it is damaged or incomplete")
+        var certificates: [EncodedCertificate] = []
+        for encoding in encodings.isEmpty ? ASN1Node.all(in: bytes).map({ Array($0.encodedBytes) }) : encodings {
+            if let certificate = EncodedCertificate(encoding) {
+                certificates.append(certificate)
+            } else if !encodings.isEmpty,
+                encoding.isEmpty || (try? NIOSSLCertificate(bytes: encoding, format: .der)) == nil
+            {
+                // A certificate that is merely not strict DER does not spoil the others.
+                throw failure("a certificate in it is damaged or incomplete")
+            }
         }
-        if !certificates.isEmpty { return certificates }
-        let series = (try? DER.parse(.der(fields: [bytes])))?.children.compactMap {
-            EncodedCertificate(Array($0.encodedBytes))
-        }
-        guard let series, !series.isEmpty else {
-            throw failure("it contains no certificate in PEM, DER or PKCS #12 format")
-        }
-        return series
+        if certificates.isEmpty { throw failure("it contains no certificate in PEM, DER or PKCS #12 format") }
+        return certificates
     }
 
     func privateKey(password: String) throws(ConnectionFailure) -> NIOSSLPrivateKey {
@@ -45,7 +46,7 @@ extension CertificateFile {
     /// Decodes a plain key, or an encrypted one in the format PKCS #8.
     func privateKey(der: [UInt8], password: String) throws(ConnectionFailure) -> NIOSSLPrivateKey {
         var plain = der
-        if let node = try? BER.parse(der), let algorithm = node[0], algorithm.kind != nil {
+        if let node = ASN1Node.all(in: der).first, let algorithm = node[0], algorithm.kind != nil {
             guard let cipher = PasswordCipher(algorithm) else {
                 let document = PEMDocument(type: "ENCRYPTED PRIVATE KEY", derBytes: der)
                 return try legacyKey(pem: Array(document.pemString.utf8), password: password)
@@ -68,7 +69,9 @@ extension CertificateFile {
         guard password.allSatisfy(\.isASCII) else {
             throw failure("the SwiftNIO transport supports only an ASCII password for this key's encryption; \(advice)")
         }
-        guard let key = try? NIOSSLPrivateKey(bytes: pem, format: .pem, passphraseCallback: { $0(password.utf8) })
+        // BoringSSL rejects an empty password. For the ciphers of PKCS #12, a single NUL derives the same key.
+        let secret = password.isEmpty ? [0] : Array(password.utf8)
+        guard let key = try? NIOSSLPrivateKey(bytes: pem, format: .pem, passphraseCallback: { $0(secret) })
         else {
             throw failure("its key needs the correct password, or has an unsupported cipher; in that case, \(advice)")
         }
@@ -88,7 +91,7 @@ extension CertificateFile {
             if line.starts(with: "-----BEGIN ".utf8), line.contains("\(label)-----".utf8) {
                 blocks.append([])
                 body = []
-            } else if line.starts(with: "-----END ".utf8), let encoded = body.take() {
+            } else if line.starts(with: "-----END ".utf8), let encoded = body.take(), !line.contains("BEGIN".utf8) {
                 blocks[blocks.count - 1] = Array(Data(base64Encoded: Data(encoded.filter { $0 > 0x20 })) ?? Data())
             } else {
                 body? += line

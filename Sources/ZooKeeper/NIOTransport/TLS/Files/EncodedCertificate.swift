@@ -33,8 +33,11 @@ struct EncodedCertificate: Sendable {
     var bytes: [UInt8] { Array(node.encodedBytes) }
 
     /// swift-certificates cannot decode a certificate whose signature algorithm it lacks, even if it is a root, whose
-    /// signature does not matter. Such a signature is labelled as RSA with SHA-256, as which it cannot be valid.
+    /// signature does not matter. Such a signature is labelled as RSA with SHA-256, as which it is not valid.
     func decoded() throws(ConnectionFailure) -> Certificate {
+        guard node[1]?.encodedBytes == Self.fields(of: node).dropFirst().first?.encodedBytes else {
+            throw .invalidServerCertificate("'\(subject.text)' specifies two different signature algorithms")
+        }
         if let certificate = try? Certificate(derEncoded: node) { return certificate }
         do {
             var fields = node.children.map { Array($0.encodedBytes) }
@@ -44,7 +47,7 @@ struct EncodedCertificate: Sendable {
         } catch CryptoKitError.incorrectParameterSize where hasRSAKey {
             throw .weakRSAKey
         } catch let error as ASN1Error {
-            throw .unsupported("the encoding of '\(subject.text)' (\(error.code))")
+            throw .unsupported("the encoding of '\(subject.text)' (\(error.code)); reissue it, or use the C transport")
         } catch {
             throw .unsupported("the key of '\(subject.text)'; \(ConnectionFailure.supportedKeys)")
         }
@@ -78,7 +81,7 @@ extension X509.DistinguishedName {
         map { component in
             Set(
                 component.map { attribute in
-                    let bytes = (String(attribute.value) ?? attribute.value.description).lowercasedASCII
+                    let bytes = (attribute.text ?? attribute.value.description).lowercasedASCII
                     let words = bytes.split(separator: UInt8(ascii: " ")).joined(separator: " ".utf8)
                     return "\(attribute.type)=" + String(decoding: Array(words), as: UTF8.self)
                 })
@@ -86,7 +89,21 @@ extension X509.DistinguishedName {
     }
 
     func values(of type: ASN1ObjectIdentifier) -> [String] {
-        joined().filter { $0.type == type }.compactMap { String($0.value) }
+        joined().filter { $0.type == type }.compactMap(\.text)
+    }
+}
+
+extension RelativeDistinguishedName.Attribute {
+    /// The value as a string. swift-certificates does not decode the older string types.
+    fileprivate var text: String? {
+        if let text = String(value) { return text }
+        let widths: [ASN1Identifier: Int] = [.teletexString: 1, .bmpString: 2, .universalString: 4]
+        guard let node = try? DER.parse(.der(ASN1Any(value))), let width = widths[node.identifier] else { return nil }
+        let bytes = node.bytes
+        let scalars = stride(from: 0, to: bytes.count, by: width).map { start in
+            bytes[start...].prefix(width).reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+        }
+        return String(decoding: scalars, as: UTF32.self)
     }
 }
 

@@ -11,12 +11,12 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// Decrypts RC2 and Triple DES with swift-nio-ssl, without giving it a store on which it would abort.
+/// Decrypts RC2 and Triple DES with swift-nio-ssl, which aborts unless a store has a key and its certificate.
 extension PKCS12Store {
     /// Returns the certificates in an encrypted part, by reading it in a new store that has a key and its certificate.
     func legacyCertificates(in part: ASN1Node) throws(ConnectionFailure) -> [[UInt8]] {
         do {
-            let store = try NIOSSLPKCS12Bundle(buffer: completeStore(around: part), passphrase: password.utf8)
+            let store = try NIOSSLPKCS12Bundle(buffer: completeStore(around: part), passphrase: password?.utf8)
             return try store.certificateChain.dropFirst().map { try $0.toDERBytes() }
         } catch {
             let cause = error is IOError ? "needs permission to lock memory for" : "cannot decrypt"
@@ -24,14 +24,14 @@ extension PKCS12Store {
         }
     }
 
-    /// swift-nio-ssl accepts an empty or non-ASCII password only for a whole store. Tools give a key a local ID only if
+    /// swift-nio-ssl accepts a `nil` or non-ASCII password only for a whole store. Tools give a key a local ID only if
     /// they store its certificate too, which swift-nio-ssl finds if it supports the key's type.
     func legacyKeyWithUnusualPassword() -> NIOSSLPrivateKey? {
-        guard password.isEmpty || !password.allSatisfy(\.isASCII), !certificates.isEmpty,
+        guard password?.allSatisfy(\.isASCII) != true, !certificates.isEmpty,
             keyBags.first?[2]?.children.contains(where: { $0.kind == Kind.localKeyID }) == true,
             certificates.allSatisfy({ (try? EncodedCertificate($0)?.decoded()) != nil })
         else { return nil }
-        return try? NIOSSLPKCS12Bundle(buffer: file.bytes, passphrase: password.utf8).privateKey
+        return try? NIOSSLPKCS12Bundle(buffer: file.bytes, passphrase: password?.utf8).privateKey
     }
 
     private func completeStore(around part: ASN1Node) throws -> [UInt8] {

@@ -19,13 +19,14 @@ struct PKCS12Store {
     }
 
     let file: CertificateFile
-    private(set) var password = ""
+    /// Tools encode a missing password in two ways, which are an empty string and `nil` here.
+    private(set) var password: String? = ""
     private(set) var certificates: [[UInt8]] = []
     private(set) var keyBags: [ASN1Node] = []
 
     /// Returns the top-level structure, or `nil` if the file has another format.
     static func structure(of file: CertificateFile) -> ASN1Node? {
-        (try? BER.parse(file.bytes)).flatMap { $0[0]?.integer == 3 && $0[1]?.kind == Kind.data ? $0 : nil }
+        ASN1Node.all(in: file.bytes).first.flatMap { $0[0]?.integer == 3 && $0[1]?.kind == Kind.data ? $0 : nil }
     }
 
     /// Returns `nil` if the file has another format.
@@ -41,19 +42,18 @@ struct PKCS12Store {
                 throw file.failure(
                     "the SwiftNIO transport does not support its MAC; export it again with -macalg sha256")
             }
-            // Tools encode a missing password in two ways.
-            let match = [password, "", nil].firstIndex {
+            let match = [password, "", nil].first {
                 Self.mac(of: contents, hash, password: $0, salt: mac[1]?.bytes ?? [], iterations: iterations)
                     == mac[0, 1]?.bytes
             }
             guard let match else { throw locked }
-            if match == 0 { self.password = password }
+            self.password = match
         }
         for part in (try? BER.parse(contents))?.children ?? [] {
             if part.kind == Kind.data {
                 add(try? BER.parse(part[1]?.bytes ?? []))
             } else if let cipher = part[1, 0, 1, 1].flatMap(PasswordCipher.init) {
-                guard let bags = cipher.decrypt(part[1, 0, 1, 2]?.bytes ?? [], password: self.password) else {
+                guard let bags = cipher.decrypt(part[1, 0, 1, 2]?.bytes ?? [], password: self.password ?? "") else {
                     throw locked
                 }
                 add(bags)
@@ -73,8 +73,12 @@ struct PKCS12Store {
     /// Returns the first key, as OpenSSL does.
     func privateKey() throws(ConnectionFailure) -> NIOSSLPrivateKey {
         guard let key = keyBags.first?[1, 0] else { throw file.missingKey }
-        if key[0].flatMap(PasswordCipher.init) == nil, let key = legacyKeyWithUnusualPassword() { return key }
-        return try file.privateKey(der: Array(key.encodedBytes), password: password)
+        if let algorithm = key[0], algorithm.kind != nil, PasswordCipher(algorithm) == nil,
+            let key = legacyKeyWithUnusualPassword()
+        {
+            return key
+        }
+        return try file.privateKey(der: Array(key.encodedBytes), password: password ?? "")
     }
 
     private static func hash(_ kind: ASN1ObjectIdentifier?) -> (any HashFunction.Type)? {

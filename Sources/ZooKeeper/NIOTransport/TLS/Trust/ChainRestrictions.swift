@@ -14,7 +14,7 @@ enum ChainRestrictions {
 
     static func failure(of chain: [Certificate]) -> ConnectionFailure? {
         if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
-        for (index, certificate) in chain.enumerated() {
+        for (index, certificate) in chain.enumerated().reversed() {
             if let failure = certificate.validityFailure { return failure }
             if let problem = problem(of: certificate, above: chain[..<index], isLast: index == chain.count - 1) {
                 return .invalidServerCertificate("'\(certificate.subject.text)' \(problem)")
@@ -40,11 +40,18 @@ enum ChainRestrictions {
             return "has a key usage that lacks keyCertSign"
         }
         // Only a root from before extensions existed may sign without being marked as an authority.
-        if certificate.version != .v3, !isLast || !certificate.isSelfIssued { return "is not marked as a CA" }
+        let isMarked = ![nil, .notCertificateAuthority].contains(try? certificate.extensions.basicConstraints)
+        guard isMarked || certificate.version == .v1 && isLast && certificate.isSelfIssued else {
+            return "is not marked as a CA"
+        }
         guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
         let hosts = own.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
-        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.directoryAndMailNames)
+        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.unsupportedNames)
+        let subtrees = constraints.permittedSubtrees + constraints.excludedSubtrees
+        guard names.count * subtrees.count <= 1 << 16 else { return "has too many name constraints" }
         return names.first { name in
+            // As in OpenSSL, a constrained name whose syntax is unknown is never allowed.
+            if let type = name.otherType { return subtrees.contains { $0.otherType == type } }
             let permissions = constraints.permittedSubtrees.compactMap(name.isWithin)
             return !permissions.isEmpty && !permissions.contains(true)
                 || constraints.excludedSubtrees.contains { name.isWithin($0) == true }
@@ -63,20 +70,24 @@ extension Certificate {
         return (try? DER.parse(value))?.children.contains { (try? .init(oid: .init(derEncoded: $0))) == usage } == true
     }
 
-    fileprivate var directoryAndMailNames: [GeneralName] {
+    fileprivate var unsupportedNames: [GeneralName] {
         (subject.isEmpty ? [] : [.directoryName(subject)])
             + subject.values(of: .RDNAttributeType.emailAddress).map(GeneralName.rfc822Name)
-            + (alternativeNames ?? []).filter(\.isDirectoryOrMailName)
+            + (alternativeNames ?? []).filter { !$0.isSupportedByVerifier }
     }
 }
 
 extension GeneralName {
-    /// swift-certificates cannot evaluate constraints on these names.
-    var isDirectoryOrMailName: Bool {
+    /// Whether swift-certificates can evaluate constraints on this type of name.
+    var isSupportedByVerifier: Bool {
         switch self {
-        case .directoryName, .rfc822Name: true
-        default: false
+        case .directoryName, .rfc822Name, .otherName: false
+        default: true
         }
+    }
+
+    fileprivate var otherType: ASN1ObjectIdentifier? {
+        if case .otherName(let name) = self { name.typeID } else { nil }
     }
 
     /// Returns `nil` if the constraint applies to another type of name; see RFC 5280, section 4.2.1.10.

@@ -7,7 +7,7 @@ import _CryptoExtras
 /// Restates a chain in the subset of X.509 that swift-certificates implements, so that it can validate the chain.
 ///
 /// Private authorities use three features outside that subset: RSA-PSS signatures, issuer names that differ in string
-/// type or case, and constraints on directory and mail names, which ``ChainRestrictions`` enforces instead. Each
+/// type or case, and constraints on other names than hosts, which ``ChainRestrictions`` enforces instead. Each
 /// certificate is copied with a temporary key, and a copy is signed only if the original's signature is valid.
 enum EquivalentChain {
     /// Returns `nil` if the chain has none of these features, or has an invalid signature.
@@ -40,12 +40,14 @@ enum EquivalentChain {
     private static func supportedConstraints(of certificate: Certificate) -> NameConstraints? {
         guard let all = try? certificate.extensions.nameConstraints else { return nil }
         let supported = NameConstraints(
-            permittedSubtrees: all.permittedSubtrees.filter { !$0.isDirectoryOrMailName },
-            excludedSubtrees: all.excludedSubtrees.filter { !$0.isDirectoryOrMailName })
+            permittedSubtrees: all.permittedSubtrees.filter(\.isSupportedByVerifier),
+            excludedSubtrees: all.excludedSubtrees.filter(\.isSupportedByVerifier))
         return supported == all ? nil : supported
     }
 
-    static func hasValidSignatures(_ chain: [Certificate]) -> Bool { zip(chain, chain.dropFirst()).allSatisfy(isSigned) }
+    static func hasValidSignatures(_ chain: [Certificate]) -> Bool {
+        zip(chain, chain.dropFirst()).reversed().allSatisfy(isSigned)
+    }
 
     private static func isSigned(_ certificate: Certificate, by issuer: Certificate) -> Bool {
         guard certificate.declaredAlgorithm == .rsaPSS, let key = _RSA.Signing.PublicKey(issuer.publicKey) else {

@@ -26,9 +26,13 @@ struct ServerVerifier: Sendable {
             for: own, sentWith: encodings.dropFirst().compactMap(EncodedCertificate.init))
         var failure: ConnectionFailure?
         for chain in candidates.chains {
+            // The later checks can be slow, so an untrusted server must not reach them.
+            guard EquivalentChain.hasValidSignatures(chain) else {
+                failure = failure ?? Self.explainSignatures(of: chain)
+                continue
+            }
             if let restriction = ChainRestrictions.failure(of: chain) {
-                // Do not blame an unrelated authority that has the same name.
-                if chain.contains(where: \.hasWeakSignature) || EquivalentChain.hasValidSignatures(chain) { failure = failure ?? restriction }
+                failure = failure ?? restriction
                 continue
             }
             switch await Self.validate(EquivalentChain.make(from: chain) ?? chain) {
@@ -55,7 +59,6 @@ struct ServerVerifier: Sendable {
         return await verifier.validate(leaf: chain[0], intermediates: CertificateStore(chain.dropFirst().dropLast()))
     }
 
-    /// Returns `nil` if the chain's only fault is a wrong signature.
     private static func explain(_ violation: CertificateValidationResult.PolicyFailure?, _ chain: [Certificate])
         -> ConnectionFailure?
     {
@@ -70,6 +73,12 @@ struct ServerVerifier: Sendable {
         }) {
             return .invalidServerCertificate("its chain has the unknown critical extension \(unknown.oid)")
         }
+        return nil
+    }
+
+    /// Returns `nil` if the algorithms are supported, so that another key must have made a signature.
+    private static func explainSignatures(of chain: [Certificate]) -> ConnectionFailure? {
+        if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
         return chain.dropLast().first {
             $0.signatureAlgorithm == .sha256WithRSAEncryption
                 && $0.declaredAlgorithm != .AlgorithmIdentifier.sha256WithRSAEncryption

@@ -32,7 +32,7 @@ struct TrustStore: Sendable {
 
     subscript(subject: X509.DistinguishedName) -> [EncodedCertificate] { bySubject[subject.comparisonKey] ?? [] }
 
-    /// Follows one issuer for each certificate, as OpenSSL does. A server therefore cannot cause an exponential search.
+    /// Follows one issuer for each certificate, as OpenSSL does.
     func candidates(for own: EncodedCertificate, sentWith others: [EncodedCertificate]) throws(ConnectionFailure)
         -> Candidates
     {
@@ -54,7 +54,7 @@ struct TrustStore: Sendable {
         if self[own.subject].contains(where: { $0.bytes == own.bytes && trusts($0, path[0]) }) {
             result.chains = [path]
         }
-        while path.count < Self.maximumChainLength {
+        while path.count < Self.maximumChainLength, !result.top.isRoot {
             let stored = issuers(among: self[result.top.issuer])
             let denied = stored.filter { $0.entry.isTrustedForServers == false }.map(\.certificate.publicKey)
             if !denied.isEmpty {
@@ -63,7 +63,9 @@ struct TrustStore: Sendable {
             }
             let allowed = stored.filter { !denied.contains($0.certificate.publicKey) }
             result.chains += allowed.filter(trusts).map { path + [$0.certificate] }
-            let usedKeys = denied + path.dropFirst().map(\.publicKey)
+            // A server cannot replace a trusted issuer with a less restricted copy, unless that issuer has expired.
+            let current = allowed.filter(trusts).map(\.certificate).filter { $0.validityFailure == nil }
+            let usedKeys = denied + (path.dropFirst() + current).map(\.publicKey)
             let next = (issuers(among: sent[result.top.issuer]) + stored.filter { !trusts($0.entry, $0.certificate) })
                 .map(\.certificate).filter { !usedKeys.contains($0.publicKey) }
             guard let issuer = next.first(where: { $0.validityFailure == nil }) ?? next.first else { break }
@@ -75,11 +77,13 @@ struct TrustStore: Sendable {
 
     private func trusts(_ entry: EncodedCertificate, _ certificate: Certificate) -> Bool {
         entry.isTrustedForServers
-            ?? (trustsIntermediates || certificate.isSelfIssued && certificate.identifies(issuer: certificate))
+            ?? (trustsIntermediates || certificate.isRoot)
     }
 }
 
 extension Certificate {
+    fileprivate var isRoot: Bool { isSelfIssued && identifies(issuer: self) }
+
     /// Returns `false` if this certificate's authority key identifier specifies another issuer.
     func identifies(issuer: Certificate) -> Bool {
         guard let wanted = try? extensions.authorityKeyIdentifier else { return true }
