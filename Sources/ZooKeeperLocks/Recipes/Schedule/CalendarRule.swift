@@ -7,12 +7,8 @@ import Foundation
 /// Finds the instants at which a local clock matches date components.
 ///
 /// Foundation's search gives wrong results around some changes of the clocks. This type therefore searches in UTC, where
-/// the clocks never change, and converts each result to the time zone. A *local time* is the value that a local clock
-/// shows, in milliseconds since it showed the start of 1970.
+/// the clocks never change, and converts each result to the time zone.
 struct CalendarRule: Sendable {
-    /// More than any offset from UTC, and less than half of the time between two changes of the clocks.
-    private static let margin: Int64 = 36 * 3_600_000
-
     private var components: DateComponents
     private var calendar: Calendar
     private let timeZone: TimeZone
@@ -30,48 +26,18 @@ struct CalendarRule: Sendable {
     }
 
     func next(after time: Int64) -> Int64? {
-        let offsets = [time - Self.margin, time + Self.margin].map(offset)
+        let clock = LocalClock(timeZone)
         guard repeatsHourly else {
             // Foundation's results depend on where its search starts, if that is on a matching day.
-            let start = components.hour == nil ? time + offsets.reduce(.max, min) : time - 2 * 86_400_000
-            return matches(after: start).lazy.map(firstInstant).first { $0 > time }
+            let start = components.hour == nil ? clock.searchStart(for: time) : time - 2 * 86_400_000
+            return matches(after: start).lazy.map(clock.firstInstant).first { $0 > time }
         }
-        var (local, earliest) = (time + offsets.reduce(.max, min), Int64.max)
-        // When the clocks go back, a later local time can occur at an earlier instant.
-        while let match = matches(after: local).first(where: { $0 > local }) {
-            earliest = instants(showing: match).filter { $0 > time }.reduce(earliest, min)
-            if match - offsets.reduce(.min, max) >= earliest || match - time > 2 * Self.margin && earliest < .max {
-                break
-            }
-            local = match
-        }
-        return earliest < .max ? earliest : nil
+        return clock.nextOccurrence(after: time) { local in matches(after: local).first { $0 > local } }
     }
 
     private func matches(after local: Int64) -> some Sequence<Int64> {
         calendar.dates(byMatching: components, startingAt: Date(milliseconds: local), matchingPolicy: .strict)
             .lazy.map(\.milliseconds)
-    }
-
-    private func offset(at instant: Int64) -> Int64 {
-        Int64(timeZone.secondsFromGMT(for: Date(milliseconds: instant))) * 1000
-    }
-
-    /// Returns no instant for a skipped local time, and two different ones for a repeated one.
-    private func instants(showing local: Int64) -> [Int64] {
-        [local - Self.margin, local + Self.margin].map { local - offset(at: $0) }
-            .filter { $0 + offset(at: $0) == local }
-    }
-
-    /// Returns the first instant at which the clock shows `local`, or at which it skips that time.
-    private func firstInstant(showing local: Int64) -> Int64 {
-        if let instant = instants(showing: local).min() { return instant }
-        var (before, after) = ((local - Self.margin) / 1000, (local + Self.margin) / 1000)
-        while after - before > 1 {
-            let middle = (before + after) / 2
-            if middle * 1000 + offset(at: middle * 1000) < local { before = middle } else { after = middle }
-        }
-        return after * 1000
     }
 
     /// A description such as "daily at 02:00 in Europe/Berlin" or "weekday 2, hour 6 in GMT".

@@ -8,11 +8,11 @@ public import Foundation
 
 /// The times at which a ``ScheduledJob`` runs. Each time starts a *period*, which lasts until the next one.
 public struct JobSchedule: Sendable {
-    private let nextTime: @Sendable (_ after: Int64) -> Int64?
+    let nextTime: @Sendable (_ after: Int64) -> Int64?
     /// A human-readable description, which is the same on all instances that have the same schedule.
     let summary: String
     /// Why the schedule's arguments are invalid, or `nil` if they are valid.
-    private(set) var problem: String?
+    var problem: String?
 
     /// Starts a period at every multiple of `interval` since the Unix epoch. An hourly job therefore runs on the hour in
     /// UTC, whenever its instances were started.
@@ -43,6 +43,18 @@ public struct JobSchedule: Sendable {
         return matching(DateComponents(hour: hour, minute: minute, second: 0), in: calendar)
     }
 
+    /// Starts a period at each time that matches a cron expression, such as `30 6 * * mon-fri` or `@daily`.
+    ///
+    /// See <doc:ScheduledJobs#Cron-expressions> for the syntax and for changes of the clocks. If the expression is invalid
+    /// or can never match, the schedule has no dates, and creating a job with it throws an error that names the field.
+    public static func cron(_ expression: String, in timeZone: TimeZone) -> JobSchedule {
+        do {
+            return CronSchedule(try CronExpression(expression), in: timeZone.identifier).times(on: LocalClock(timeZone))
+        } catch {
+            return .invalid(error.message.sanitized)
+        }
+    }
+
     /// Starts a period at each date that matches `components`, such as `DateComponents(hour: 6, weekday: 2)` for Mondays
     /// at 06:00. Changes of the clocks are treated as in ``daily(hour:minute:in:)``.
     ///
@@ -56,7 +68,8 @@ public struct JobSchedule: Sendable {
         return JobSchedule(nextTime: { rule.next(after: $0) }, summary: rule.summary)
     }
 
-    /// Starts a period at each date of a sequence, such as the recurrences of a `Calendar.RecurrenceRule`.
+    /// Starts a period at each date of a sequence. Use this for rules that ``cron(_:in:)`` cannot express, such as
+    /// the last day of each month.
     ///
     /// - Parameter makeDates: Returns the dates in ascending order. It may omit those up to the date that it receives,
     ///   but the dates themselves must not depend on that date, because all instances must agree on them.
@@ -88,10 +101,14 @@ public struct JobSchedule: Sendable {
         // Date sequences only run forwards, so look back twice as far until a scheduled time is found.
         for exponent in 8...42 {
             guard var start = next(after: time - 1 << exponent), start <= time else { continue }
+            var latestStart = time
             while true {
                 guard let end = next(after: start) else { return JobPeriod(start: start, end: nil) }
                 guard end <= time else { return JobPeriod(start: start, end: end) }
                 start = end
+                // Bisect, because a schedule such as "every minute in January" has too many times to visit each one.
+                let middle = start + (latestStart - start) / 2
+                if let later = next(after: middle), later <= time { start = later } else { latestStart = middle }
             }
         }
         return nil

@@ -1,0 +1,82 @@
+/// A valid cron expression, which matches at least one local time. See `LocalClock` for local times.
+package struct CronExpression: Hashable, Sendable {
+    /// The expression is stored in a znode. This is enough to list every value of every field.
+    private static let maximumLength = 1000
+    private static let monthLengths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+    private static let macros = [
+        "@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+        "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
+    ]
+
+    /// The expression in lowercase, with one space between its fields.
+    let text: String
+    private let minutes, hours, days, months, weekdays: [Int]
+    /// As in cron, a day has to match only one of the two day fields, unless one of them starts with a wildcard.
+    private let needsBothDayFields: Bool
+
+    package init(_ expression: String) throws(CronError) {
+        guard expression.utf8.count <= Self.maximumLength else {
+            throw CronError(message: "the cron expression exceeds the limit of \(Self.maximumLength) bytes")
+        }
+        let text = expression.lowercased().split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        guard !text.hasPrefix("@") || Self.macros[text] != nil else {
+            let known = Self.macros.keys.sorted().joined(separator: ", ")
+            throw CronError(message: "the cron expression '\(text)' is not supported; use five fields or \(known)")
+        }
+        let fields = (Self.macros[text] ?? text).split(separator: " ")
+        guard fields.count == 5 else {
+            throw CronError(
+                message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week) "
+                    + "and no seconds, time zone or command, but has \(fields.count)")
+        }
+        self.text = text
+        minutes = try CronField.minute.values(fields[0])
+        hours = try CronField.hour.values(fields[1])
+        days = try CronField.day.values(fields[2])
+        months = try CronField.month.values(fields[3])
+        weekdays = try CronField.weekday.values(fields[4])
+        needsBothDayFields = [fields[2], fields[4]].contains { CronField.isWildcard($0.prefix(1)) }
+        if needsBothDayFields, months.allSatisfy({ Self.monthLengths[$0 - 1] < days[0] }) {
+            throw CronField.day.error(fields[2], "no such day occurs in month '\(fields[3])'")
+        }
+    }
+
+    /// Returns the first instant after `time` at which `clock` matches the expression.
+    func next(after time: Int64, on clock: LocalClock) -> Int64? {
+        if hours.count == 24 { return clock.nextOccurrence(after: time, of: nextLocalTime) }
+        return sequence(first: clock.searchStart(for: time), next: nextLocalTime).dropFirst()
+            .lazy.map(clock.firstInstant).first { $0 > time }
+    }
+
+    private func nextLocalTime(after local: Int64) -> Int64? {
+        let today = local / 86_400_000 - (local < 0 ? 1 : 0)
+        // The rarest date is 29 February on a given weekday, which recurs within 40 years.
+        for day in today...today + 40 * 366 where matches(day: Int(day)) {
+            for hour in hours {
+                let start = day * 86_400_000 + Int64(hour) * 3_600_000
+                guard start + 3_600_000 > local else { continue }
+                let times = minutes.lazy.map { start + Int64($0) * 60_000 }
+                if let time = times.first(where: { $0 > local }) { return time }
+            }
+        }
+        return nil
+    }
+
+    /// - Parameter day: The number of days since 1 January 1970.
+    private func matches(day: Int) -> Bool {
+        // Dates and weekdays repeat every 400 years. Counting from Wednesday, 1 March 2000 puts each leap day at the end
+        // of its year, of its four years and of its century.
+        var rest = ((day - 11_017) % 146_097 + 146_097) % 146_097
+        let isWeekday = weekdays.contains((rest + 3) % 7)
+        rest -= min(rest / 36_524, 3) * 36_524
+        rest %= 1461
+        rest -= min(rest / 365, 3) * 365
+        var month = 3
+        while rest >= Self.monthLengths[month - 1] {
+            rest -= Self.monthLengths[month - 1]
+            month = month % 12 + 1
+        }
+        let isDay = days.contains(rest + 1)
+        return months.contains(month) && (needsBothDayFields ? isDay && isWeekday : isDay || isWeekday)
+    }
+}

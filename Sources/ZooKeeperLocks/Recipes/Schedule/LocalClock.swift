@@ -1,0 +1,59 @@
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// Converts the local times of a schedule to instants, including around changes of the clocks.
+///
+/// A *local time* is the value that a local clock shows, in milliseconds since it showed the start of 1970.
+package struct LocalClock: Sendable {
+    /// More than any offset from UTC, and less than half of the time between two changes of the clocks.
+    private static let margin: Int64 = 36 * 3_600_000
+
+    private let secondsFromUTC: @Sendable (_ instant: Int64) -> Int
+
+    package init(secondsFromUTC: @escaping @Sendable (_ instant: Int64) -> Int) { self.secondsFromUTC = secondsFromUTC }
+
+    init(_ timeZone: TimeZone) { self.init { timeZone.secondsFromGMT(for: Date(milliseconds: $0)) } }
+
+    /// Returns a local time before all those that the clock shows or skips after `time`.
+    func searchStart(for time: Int64) -> Int64 { time + offsets(around: time).reduce(.max, min) }
+
+    /// Returns the first instant after `time` at which the clock shows a match. A repeated local time counts twice,
+    /// and a skipped one does not count.
+    func nextOccurrence(after time: Int64, of nextMatch: (_ afterLocal: Int64) -> Int64?) -> Int64? {
+        let offsets = offsets(around: time)
+        var (local, earliest) = (time + offsets.reduce(.max, min), Int64.max)
+        // When the clocks go back, a later local time can occur at an earlier instant.
+        while let match = nextMatch(local) {
+            earliest = instants(showing: match).filter { $0 > time }.reduce(earliest, min)
+            if match - offsets.reduce(.min, max) >= earliest || match - time > 2 * Self.margin && earliest < .max {
+                break
+            }
+            local = match
+        }
+        return earliest < .max ? earliest : nil
+    }
+
+    /// Returns no instant for a skipped local time, and two different ones for a repeated one.
+    private func instants(showing local: Int64) -> [Int64] {
+        [local - Self.margin, local + Self.margin].map { local - offset(at: $0) }
+            .filter { $0 + offset(at: $0) == local }
+    }
+
+    /// Returns the first instant at which the clock shows `local`, or at which it skips that time.
+    func firstInstant(showing local: Int64) -> Int64 {
+        if let instant = instants(showing: local).min() { return instant }
+        var (before, after) = ((local - Self.margin) / 1000, (local + Self.margin) / 1000)
+        while after - before > 1 {
+            let middle = (before + after) / 2
+            if middle * 1000 + offset(at: middle * 1000) < local { before = middle } else { after = middle }
+        }
+        return after * 1000
+    }
+
+    private func offset(at instant: Int64) -> Int64 { Int64(secondsFromUTC(instant)) * 1000 }
+
+    private func offsets(around time: Int64) -> [Int64] { [time - Self.margin, time + Self.margin].map(offset) }
+}
