@@ -7,13 +7,18 @@ import ZooKeeperLocks
 enum RunInterval: Hashable, Sendable {
     case fixed(Duration)
     case calendar(CalendarUnit)
+    case cron(CronExpression)
 
     init(argument text: String) throws {
+        if text.contains(where: "@*".contains) || text.split(whereSeparator: \.isWhitespace).count > 2 {
+            do { self = .cron(try CronExpression(text)) } catch { throw ValidationError(error.message) }
+            return
+        }
         do {
             self = try CalendarUnit(rawValue: text).map(Self.calendar) ?? .fixed(Duration(argument: text))
         } catch {
             guard text.first?.isLetter == true else { throw error }
-            throw ValidationError("use day, week, month, or a duration such as 1h")
+            throw ValidationError("use day, week, month, a duration such as 1h, or a cron expression in quotes")
         }
     }
 
@@ -27,8 +32,21 @@ enum RunInterval: Hashable, Sendable {
             let seconds = SystemTimeZone.use(zone) { unit.interval(containing: time) }
             return ExternalPeriod(
                 Int64(seconds.lowerBound) * 1000..<Int64(seconds.upperBound) * 1000,
-                schedule: "every \(unit.rawValue) in \(zone ?? "local time")")
+                schedule: "every \(unit.rawValue) in \(zone ?? SystemTimeZone.unnamed)")
+        case .cron(let expression):
+            let schedule = CronSchedule(expression, in: zone ?? SystemTimeZone.unnamed)
+            return SystemTimeZone.use(zone) {
+                schedule.period(containing: Int64(time) * 1000, on: SystemTimeZone.clock)
+            }
         }
+    }
+
+    /// Returns a warning if the periods depend on this machine's time zone, and that zone is not installed.
+    func warning(in zone: String?) -> String? {
+        if case .fixed = self { return nil }
+        guard zone == nil, let name = SystemTimeZone.configured, SystemTimeZone.isMissing(name) else { return nil }
+        return "this machine's time zone '\(name)' was not found, so --once-per uses UTC and may disagree with other "
+            + "machines; install tzdata, or correct TZ or /etc/localtime"
     }
 }
 
@@ -61,34 +79,5 @@ enum CalendarUnit: String, Sendable {
         case .week: (day + 3) / 7
         case .month: Int(local.tm_year) * 12 + Int(local.tm_mon)
         }
-    }
-}
-
-/// The C library's time zones, which are the ones that cron uses. Foundation's would add ICU to the executable.
-enum SystemTimeZone {
-    /// Returns `name` if it is a time zone. The C library would silently use UTC for any other name.
-    static func validated(_ name: String) throws -> String {
-        let directory = Environment["TZDIR"] ?? "/usr/share/zoneinfo"
-        let isName = !name.hasPrefix("/") && !name.contains("..")
-        let isZone = isName && SavedText.bytes(ofFile: "\(directory)/\(name)")?.starts(with: "TZif".utf8) == true
-        guard isZone || name == "UTC" else {
-            throw ValidationError(
-                "there is no such time zone in \(directory): use a name such as Europe/Berlin, or install tzdata")
-        }
-        return name
-    }
-
-    /// Runs `body` with the process's time zone set to `name`, unless that is `nil`.
-    static func use<R>(_ name: String?, _ body: () -> R) -> R {
-        let previous = getenv("TZ").flatMap { strdup($0) }
-        if let name { setenv("TZ", name, 1) }
-        tzset()
-        defer {
-            // The command inherits the environment.
-            if let previous { setenv("TZ", previous, 1) } else { unsetenv("TZ") }
-            free(previous)
-            tzset()
-        }
-        return body()
     }
 }
