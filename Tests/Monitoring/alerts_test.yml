@@ -207,3 +207,48 @@ tests:
           - {labels: '{alertname="ZooKeeperMemberMissing"}', value: 1}
           - {labels: '{alertname="ZooKeeperRequestBacklog"}', value: 1}
           - {labels: '{alertname="ZooKeeperSlowDisk"}', value: 1}
+
+  - name: two leaders fire, but not during a handover
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_election_leader{job="shop",instance="a",path="/p"}', values: '1x5 0x13 1x20'}
+      - {series: 'zookeeper_election_leader{job="shop",instance="b",path="/p"}', values: '0x3 1x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 2m30s, exp_samples: []}
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ElectionWithSeveralLeaders"}', value: 1}
+
+  - name: each of two ensembles has its own leader
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_election_leader{job="shop",ensemble="east",instance="a",path="/p"}', values: '1x20'}
+      - {series: 'zookeeper_election_leader{job="shop",ensemble="west",instance="b",path="/p"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+
+  - name: a healthy ensemble does not hide the faults of another
+    interval: 30s
+    input_series:
+      - {series: 'up{job="zookeeper",ensemble="east",instance="east1"}', values: '1x20'}
+      - {series: 'up{job="zookeeper",ensemble="east",instance="east2"}', values: '1x20'}
+      - {series: 'up{job="zookeeper",ensemble="east",instance="east3"}', values: '1x20'}
+      - {series: 'up{job="zookeeper",ensemble="west",instance="west1"}', values: '1x20'}
+      - {series: 'up{job="zookeeper",ensemble="west",instance="west2"}', values: '1x20'}
+      - {series: 'up{job="zookeeper",ensemble="west",instance="west3"}', values: '1x20'}
+      - {series: 'synced_followers{job="zookeeper",ensemble="east",instance="east1"}', values: '2x20'}
+      - {series: 'zookeeper_election_leader{job="shop",ensemble="east",instance="a",path="/p"}', values: '1x20'}
+      - {series: 'zookeeper_job_paused{job="shop",ensemble="east",instance="a",path="/p"}', values: '1x20'}
+      - {series: 'zookeeper_election_leader{job="shop",ensemble="west",instance="b",path="/p"}', values: '0x20'}
+      - {series: 'zookeeper_election_waiting{job="shop",ensemble="west",instance="b",path="/p"}', values: '1x20'}
+      - {series: 'zookeeper_election_terms{job="shop",ensemble="west",instance="b",path="/p"}', values: '0x20'}
+      - {series: 'zookeeper_job_last_failed{job="shop",ensemble="west",instance="b",path="/p"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count by (alertname, ensemble) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ElectionWithoutLeader",ensemble="west"}', value: 1}
+          - {labels: '{alertname="ScheduledJobFailed",ensemble="west"}', value: 1}
+          - {labels: '{alertname="ZooKeeperQuorumLost",ensemble="west"}', value: 1}

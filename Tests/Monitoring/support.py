@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -19,7 +20,7 @@ def dashboard_queries():
     """Returns the queries of all panels, with values in place of Grafana's variables."""
     panels = json.loads((MONITORING / "dashboard.json").read_text())["panels"]
     return [
-        target["expr"].replace("$job", ".*").replace("$name", ".*").replace("$__rate_interval", "5m")
+        re.sub(r"\$(ensemble|job|name)", ".*", target["expr"]).replace("$__rate_interval", "5m")
         for panel in panels
         for target in panel.get("targets", [])
     ]

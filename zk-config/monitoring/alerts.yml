@@ -29,8 +29,8 @@ groups:
 
       - alert: LockCallsTimingOut
         expr: |
-          sum by (job, recipe, name) (rate(zookeeper_recipe_calls{outcome="timed_out"}[5m]))
-          / sum by (job, recipe, name) (rate(zookeeper_recipe_calls[5m])) > 0.05
+          sum by (job, ensemble, recipe, name) (rate(zookeeper_recipe_calls{outcome="timed_out"}[5m]))
+          / sum by (job, ensemble, recipe, name) (rate(zookeeper_recipe_calls[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -49,13 +49,22 @@ groups:
     rules:
       - alert: ElectionWithoutLeader
         expr: |
-          sum by (job, path) (zookeeper_election_leader) == 0
-          and sum by (job, path) (max_over_time(zookeeper_election_waiting[2m]) + increase(zookeeper_election_terms[2m])) > 0
+          sum by (job, ensemble, path) (zookeeper_election_leader) == 0
+          and sum by (job, ensemble, path) (max_over_time(zookeeper_election_waiting[2m]) + increase(zookeeper_election_terms[2m])) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "the election {{ $labels.path }} has candidates, but none of them is the leader"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#an-election-has-no-leader
+
+      # Instances are scraped at different times, so a handover can show two leaders for one scrape interval.
+      - alert: ElectionWithSeveralLeaders
+        expr: sum by (job, ensemble, path) (zookeeper_election_leader) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the election {{ $labels.path }} has {{ $value }} leaders"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#an-election-has-several-leaders
 
       # A term that reaches maximumTerm ends with held_too_long, which is routine.
       - alert: LeadershipLost
@@ -67,12 +76,23 @@ groups:
 
       # The delay leaves time for the retry of a short job to succeed.
       - alert: ScheduledJobFailed
-        expr: max by (job, path) (zookeeper_job_last_failed) == 1
+        expr: |
+          max by (job, ensemble, path) (zookeeper_job_last_failed) == 1
+          unless min by (job, ensemble, path) (zookeeper_job_paused) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "the latest attempt of the job {{ $labels.path }} failed"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-scheduled-job-fails
+
+      # A paused job counts as neither failed nor overdue, so only this rule reports a forgotten pause.
+      - alert: ScheduledJobPausedTooLong
+        expr: max by (job, ensemble, path) (last_over_time(zookeeper_job_paused[15m])) == 1
+        for: 7d
+        labels: {severity: warning}
+        annotations:
+          summary: "the job {{ $labels.path }} has been paused for a week"
+          runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-scheduled-job-does-not-run
 
       - alert: ScheduledJobLostLock
         expr: increase(zookeeper_job_lost[10m]) > 0
@@ -84,7 +104,7 @@ groups:
       # After a downtime, an instance counts the missed periods before it is first scraped.
       - alert: ScheduledJobSkipped
         expr: |
-          max by (job, path, reason) (
+          max by (job, ensemble, path, reason) (
             increase(zookeeper_job_skipped{reason!="paused"}[10m]) > 0
             or (zookeeper_job_skipped{reason!="paused"} > 0 unless zookeeper_job_skipped offset 10m)
           )
@@ -152,11 +172,13 @@ groups:
     rules:
       # Only a leader reports synced_followers. A standalone server has no leader, and is excluded.
       - alert: ZooKeeperQuorumLost
-        expr: count by (job) (up{job="zookeeper"}) > 1 unless count by (job) (synced_followers{job="zookeeper"})
+        expr: |
+          count by (job, ensemble) (up{job="zookeeper"}) > 1
+          unless count by (job, ensemble) (synced_followers{job="zookeeper"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "no ZooKeeper server is the leader, so no lock can be acquired or kept"
+          summary: "no ZooKeeper server{{ with $labels.ensemble }} of {{ . }}{{ end }} is the leader, so no lock can be acquired or kept"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#the-ensemble-has-lost-members-or-its-quorum
 
       # Despite its name, quorum_size is the number of voting members.

@@ -10,11 +10,13 @@ scrape_configs:
   - job_name: shop
     static_configs:
       - targets: [127.0.0.1:8080, 127.0.0.1:8081]
+        labels: {ensemble: main}
 
-  # The rules expect this job name, and one target for each member of one ensemble.
+  # The rules expect this job name, and one target for each member. List each ensemble with its own label.
   - job_name: zookeeper
     static_configs:
       - targets: [127.0.0.1:7000, 127.0.0.1:7001, 127.0.0.1:7002]
+        labels: {ensemble: main}
     # Needed only for an exporter that reports the names of the mntr command.
     metric_relabel_configs:
       - {source_labels: [__name__], target_label: __name__, regex: "zk_sum_([a-z].*)", replacement: "${1}_sum"}

@@ -1,8 +1,8 @@
 import CoreMetrics
 import Synchronization
 
-/// A minimal swift-metrics backend that renders the Prometheus text format, with the names and the default buckets of
-/// swift-prometheus. Use that package in a real service.
+/// A minimal swift-metrics backend that renders the Prometheus text format, with the names of swift-prometheus.
+/// Use that package in a real service.
 final class PrometheusMetrics: MetricsFactory {
     private let families = Mutex<[String: [String: Series]]>([:])
 
@@ -22,17 +22,22 @@ final class PrometheusMetrics: MetricsFactory {
         series(.histogram, label, dimensions)
     }
 
-    // This service destroys no metrics.
-    func destroyCounter(_ handler: any CounterHandler) {}
-    func destroyMeter(_ handler: any MeterHandler) {}
-    func destroyRecorder(_ handler: any RecorderHandler) {}
-    func destroyTimer(_ handler: any TimerHandler) {}
+    func destroyCounter(_ handler: any CounterHandler) { remove(handler) }
+    func destroyMeter(_ handler: any MeterHandler) { remove(handler) }
+    func destroyRecorder(_ handler: any RecorderHandler) { remove(handler) }
+    func destroyTimer(_ handler: any TimerHandler) { remove(handler) }
 
     var text: String {
         families.withLock { $0 }.sorted { $0.key < $1.key }.flatMap { name, family in
             let members = family.sorted { $0.key < $1.key }.map(\.value)
             return members.prefix(1).map { "# TYPE \(name) \($0.kind)" } + members.flatMap { $0.lines(name) }
         }.map { $0 + "\n" }.joined()
+    }
+
+    /// The library destroys a gauge that no longer has a value, such as the last success of a removed job.
+    private func remove(_ handler: AnyObject) {
+        guard let series = handler as? Series else { return }
+        families.withLock { families in families = families.mapValues { $0.filter { $0.value !== series } } }
     }
 
     private func series(_ kind: Series.Kind, _ label: String, _ dimensions: [(String, String)]) -> Series {
@@ -52,8 +57,10 @@ final class PrometheusMetrics: MetricsFactory {
 private final class Series: CounterHandler, MeterHandler, RecorderHandler, TimerHandler {
     enum Kind { case counter, gauge, histogram }
 
-    /// The upper bounds of a histogram's buckets, in seconds.
-    private static let bounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, .infinity]
+    /// The upper bounds of a histogram's buckets, in seconds. Waits and holds can exceed the usual limit of 10 s.
+    private static let bounds: [Double] = [
+        0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 900, 3600, .infinity,
+    ]
 
     let kind: Kind
     private let labels: [String]
