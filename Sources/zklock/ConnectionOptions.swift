@@ -76,9 +76,13 @@ struct ConnectionOptions: ParsableArguments {
         authFile != nil || Environment["ZKLOCK_AUTH_FILE"] != nil || Environment["ZKLOCK_AUTH"] != nil
     }
 
-    /// - Parameter sessionTimeout: The shortest session timeout to use unless `--session-timeout` is given.
+    /// - Parameters:
+    ///   - sessionTimeout: The shortest session timeout to use unless `--session-timeout` is given.
+    ///   - isVerbose: Whether to print the client's warnings and errors.
+    ///   - isQuiet: Whether to omit the warning about a misplaced chroot.
     /// - Throws: `ValidationError` if the security settings conflict, or one of their files cannot be used.
-    func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false) throws -> ZooKeeperClient.Configuration
+    func configuration(sessionTimeout: Duration? = nil, isVerbose: Bool = false, isQuiet: Bool = false) throws
+        -> ZooKeeperClient.Configuration
     {
         var configuration = ZooKeeperClient.Configuration(servers: connectString)
         let service = try serviceSettings()
@@ -106,6 +110,7 @@ struct ConnectionOptions: ParsableArguments {
             configuration.logger = Logger(label: "zklock") { _ in VerboseLog() }
             configuration.logger.logLevel = .warning
         } else {
+            if !isQuiet, let warning = configuration.chrootWarning { Zklock.printMessage("warning: \(warning)") }
             // Discard log output. The thrown errors contain everything that the user needs.
             configuration.logger = Logger(label: "zklock") { _ in SwiftLogNoOpLogHandler() }
         }

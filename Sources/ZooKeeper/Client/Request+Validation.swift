@@ -14,6 +14,7 @@ extension Request {
         switch self {
         case .create(let path, let data, let mode, let acl):
             Self.validationError("create", path, data: data, mode: mode, acl: acl)
+                ?? Self.validationError("create", creating: path, mode: mode, prefixLength: prefixLength())
         case .set(let path, let data, _):
             Self.validationError("set", path, data: data)
         case .commit(let operations):
@@ -34,7 +35,9 @@ extension Request {
         for index in operations.indices {
             let (size, isOrdinary) = measure(operations, at: index)
             total += prefixLength + size + 64
-            if !isOrdinary || size > maximumDataLength, var error = validationError(operations[index]) {
+            if !isOrdinary || size > maximumDataLength,
+                var error = validationError(operations[index], prefixLength: prefixLength)
+            {
                 error.failedOperation = index
                 return error
             }
@@ -53,14 +56,15 @@ extension Request {
         switch operations[index] {
         case .create(let path, let data, let mode, let acl):
             let length = path.string.utf8.count + data.count
-            return acl == .sharedOpen ? (length, isAllowedInTransaction(mode)) : (length + size(of: acl), false)
+            guard acl == .sharedOpen else { return (length + size(of: acl), false) }
+            return (length, isAllowedInTransaction(mode) && path.string.utf8.count > 1)
         case .set(let path, let data, _): return (path.string.utf8.count + data.count, true)
         case .delete(let path, _): return (path.string.utf8.count, path.string.utf8.count > 1)
         case .check(let path, _): return (path.string.utf8.count, true)
         }
     }
 
-    private static func validationError(_ operation: Transaction.Operation) -> ZooKeeperError? {
+    private static func validationError(_ operation: Transaction.Operation, prefixLength: Int) -> ZooKeeperError? {
         switch operation {
         case .create(let path, let data, let mode, let acl):
             guard isAllowedInTransaction(mode) else {
@@ -70,6 +74,7 @@ extension Request {
                         + "create the znode in a separate request")
             }
             return validationError("commit", path, data: data, mode: mode, acl: acl)
+                ?? validationError("commit", creating: path, mode: mode, prefixLength: prefixLength)
         case .set(let path, let data, _): return validationError("commit", path, data: data)
         case .delete(let path, _): return validationError("commit", deleting: path)
         case .check: return nil
@@ -83,6 +88,16 @@ extension Request {
         case .persistent, .persistentSequential, .ephemeral, .ephemeralSequential: true
         case .container, .persistentWithTTL, .persistentSequentialWithTTL: false
         }
+    }
+
+    /// Rejects a sequential znode at `/` under a chroot. The server would append the number to the chroot's own name.
+    private static func validationError(
+        _ operation: String, creating path: NodePath, mode: CreateMode, prefixLength: @autoclosure () -> Int
+    ) -> ZooKeeperError? {
+        guard path.string.utf8.count == 1, mode.isSequential, prefixLength() > 0 else { return nil }
+        return ZooKeeperError(
+            .invalidArgument, operation: operation, path: path,
+            detail: "a sequential znode at '/' would be created outside the chroot: give it a name, such as '/item-'")
     }
 
     /// Rejects a request to delete `/`. For a client with a chroot, the server would delete the chroot znode.

@@ -32,7 +32,8 @@ extension ZooKeeperClient.Configuration {
     /// | `sasl.serverPrincipal` | `ZOOKEEPER_SASL_SERVER_PRINCIPAL` | ``SASL/kerberos(serverPrincipal:)`` |
     /// | `sasl.clientPrincipal` | `ZOOKEEPER_SASL_CLIENT_PRINCIPAL` | ``SASL/kerberos(service:clientPrincipal:)`` |
     ///
-    /// A timeout can be a number or a numeric string. Passwords are read as secrets.
+    /// A timeout can be a number or a numeric string. The client logs a warning if it exceeds 600, because such a
+    /// value was probably meant as milliseconds. Passwords are read as secrets.
     ///
     /// A TLS or SASL setting that is empty, incomplete or contradicts another is an error. A `ConfigReader` cannot list
     /// its keys, so a misspelt key goes unnoticed. Set `tls.enabled` as well as the files, so that one misspelt key
@@ -53,6 +54,7 @@ extension ZooKeeperClient.Configuration {
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
+        timeoutsWithoutUnit = (requestTimeout, connectTimeout)
         maximumEphemeralBytes = try Self.byteCount("ephemeral.limit", config) ?? maximumEphemeralBytes
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
         case (let user?, let password?): credentials = [.digest(user: user, password: password)]

@@ -61,6 +61,9 @@ extension ZooKeeperClient {
         /// Whether the client leaves a stalled server for one that works. Tests turn this off to show its effect.
         var failsOverEarly = true
 
+        /// The timeouts that were read from a configuration source, where they have no explicit unit.
+        var timeoutsWithoutUnit: (request: Duration?, connect: Duration?)
+
         /// The credentials that the client presents at the start of every session, before any other request.
         public var credentials: [Credential] = []
 
@@ -124,6 +127,21 @@ extension ZooKeeperClient {
             settings.stopMargin = stopMargin
             settings.minimumLeaseForHolder = minimumLeaseForHolder
             return settings
+        }
+
+        /// A warning if the chroot in ``servers`` contains part of the server list.
+        package var chrootWarning: String? { (try? ConnectString(servers))?.chrootWarning }
+
+        /// A warning for each timeout that was probably meant as milliseconds, the unit of other ZooKeeper clients.
+        var unitWarnings: [String] {
+            let timeouts = [
+                ("request.timeout", requestTimeout, timeoutsWithoutUnit.request),
+                ("connect.timeout", connectTimeout, timeoutsWithoutUnit.connect),
+            ]
+            return timeouts.compactMap { key, value, valueRead in
+                guard value == valueRead, value > .seconds(600) else { return nil }
+                return "the setting \(key) is \(value); if you meant milliseconds, set it to \(value / .seconds(1000))"
+            }
         }
 
         /// Returns a warning if the negotiated session timeout may be shorter than four ticks.

@@ -5,8 +5,9 @@ extension ZooKeeperClient {
     ///   number that the server appended.
     /// - Throws: ``ZooKeeperError`` with the code `nodeExists`, `noNode` if the parent is missing,
     ///   `noChildrenForEphemerals`, `notAuthorized`, `invalidACL`, `unimplemented` for a TTL mode on a server without
-    ///   extended types, `dataTooLarge`, `tooManyEphemeralNodes`, or one of the errors common to all requests (see
-    ///   ``ZooKeeperClient``). If `outcomeIsUnknown` is set, the znode may have been created.
+    ///   extended types, `dataTooLarge`, `tooManyEphemeralNodes`, `invalidArgument` for a sequential znode at `/` under
+    ///   a chroot, or one of the errors common to all requests (see ``ZooKeeperClient``). If `outcomeIsUnknown` is set,
+    ///   the znode may have been created.
     @discardableResult
     public func create(
         _ path: NodePath,
@@ -33,11 +34,11 @@ extension ZooKeeperClient {
     ///   - acl: The ACL for the znode at `path`, if it is created. Missing parents are created with an open ACL,
     ///     because other clients may need paths below them. To restrict access to the parents, create them first.
     /// - Throws: Any error thrown by ``create(_:data:mode:acl:)`` except `nodeExists` and `noNode`. Throws
-    ///   `chrootMissing` if the chroot was deleted along with its ancestors and cannot be recreated.
+    ///   `chrootMissing` if the chroot does not exist and cannot be created.
     public func ensureExists(
         _ path: NodePath, mode: CreateMode = .container, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
-        let request = Request.create(path, data: [], mode: mode.adjusted(for: path), acl: acl)
+        let request = Request.ensuring(path, data: [], mode: mode, acl: acl, mayCreateChroot: keeper.mayCreateChroot)
         do throws(ZooKeeperError) {
             _ = try await perform(request, mayRepeat: !mode.isSequential)
         } catch  where error.code == .nodeExists {

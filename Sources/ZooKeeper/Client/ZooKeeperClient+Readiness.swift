@@ -9,7 +9,7 @@ extension ZooKeeperClient {
     /// - Parameter timeout: The maximum time to wait, which must be positive. The call never waits longer than
     ///   ``Configuration/requestTimeout``.
     /// - Throws: ``ZooKeeperError`` with the code `requestTimedOut` if no quorum responds in time, `invalidTimeout` if
-    ///   `timeout` is not positive, `chrootMissing` if the chroot has been deleted, or one of the errors common to all
+    ///   `timeout` is not positive, `chrootMissing` if the chroot does not exist, or one of the errors common to all
     ///   requests.
     public func checkReadiness(timeout: Duration = .seconds(2)) async throws(ZooKeeperError) {
         let operation = "check readiness"
@@ -27,9 +27,7 @@ extension ZooKeeperClient {
             // failure only after a quorum has committed it. A check that an ACL denies is therefore a quorum write too.
             if error.code == .notAuthorized, error.failedOperation != nil { return }
             if error.code == .noNode {
-                throw ZooKeeperError(
-                    .chrootMissing, operation: operation,
-                    detail: "the chroot has been deleted; create it again with ZooKeeperClient.createRoot")
+                throw ZooKeeperError(.chrootMissing, operation: operation, detail: keeper.servers.missingChrootDetail)
             }
             let timedOut =
                 "no quorum responded within \(limit), and the client's state is '\(state)'; check that a majority of "

@@ -17,13 +17,16 @@ extension ZooKeeperClient {
     /// - Parameters:
     ///   - configuration: The configuration that specifies the chroot.
     ///   - acl: The ACL for the chroot znode, if it is created. Missing parents are created with an open ACL.
-    /// - Throws: Any ``ZooKeeperError`` thrown by ``connect(_:)`` or ``ensureExists(_:mode:acl:)``.
+    /// - Throws: Any ``ZooKeeperError`` thrown by ``connect(_:)`` or ``ensureExists(_:mode:acl:)``. The code is
+    ///   `chrootMissing` if a new chroot would contain part of the server list; see <doc:Connecting#Chroot>.
     public static func createRoot(
         _ configuration: Configuration, acl: [ACL] = [.open]
     ) async throws(ZooKeeperError) {
         var servers = try configuration.validatedConnectString()
         let root = servers.chroot
         guard root != .root else { return }
+        // Connecting succeeds only if the chroot already exists, and explains the mistake in either case.
+        guard servers.misplacedChroot == nil else { return try await connect(configuration).close() }
         servers.chroot = .root
         var withoutChroot = configuration
         withoutChroot.servers = servers.description

@@ -38,6 +38,7 @@ public final class ZooKeeperClient: Sendable {
         keeper = SessionKeeper(
             scoped, try configuration.validatedConnectString(), makeTransport: makeTransport, lookUp: lookUp)
         scoped.sasl?.scope?.hosts.withLock { [keeper] in $0 = { [weak keeper] in keeper?.hostNames } }
+        for warning in configuration.unitWarnings { configuration.logger.report(.warning, "\(warning)") }
     }
 
     deinit {
@@ -156,7 +157,8 @@ public final class ZooKeeperClient: Sendable {
         guard parsed.chroot == .root || parsed.chroot == chroot else {
             throw ZooKeeperError(
                 .invalidConnectString, operation: "update servers",
-                detail: "the chroot cannot be changed from '\(chroot)' to '\(parsed.chroot)'; create a new client")
+                detail: parsed.misplacedChroot
+                    ?? "the chroot cannot be changed from '\(chroot)' to '\(parsed.chroot)'; create a new client")
         }
         parsed.chroot = chroot
         try await keeper.update(parsed)

@@ -85,6 +85,37 @@ struct ConnectString: Hashable, Sendable {
     }
 }
 
+extension ConnectString {
+    /// Explains the mistake if the chroot contains the rest of the server list, as in `a:2181/app,b:2181/app`.
+    ///
+    /// Such a string is never reinterpreted: clients that already use it would not exclude those that were updated.
+    var misplacedChroot: String? {
+        // zklock also accepts spaces between servers.
+        let items = chroot.string.split { $0 == "," || $0 == " " }
+        let hosts = items.map { $0.prefix { $0 != "/" } }
+        let paths = items.map { $0.drop { $0 != "/" }.split(separator: "/").map { "/\($0)" }.joined() }
+        let others = hosts.compactMap { try? Self.server($0).get() }
+        guard !others.isEmpty, chroot.string.contains(",") || paths.first == paths.last else { return nil }
+        let intended = (servers + others).map(\.description).joined(separator: ",") + (paths.first { $0 != "" } ?? "")
+        return "everything from the first '/' of the server list is the chroot, here '\(chroot)'. Write the chroot "
+            + "only once, after the last server: '\(intended)'"
+    }
+
+    /// The warning for a client that uses a ``misplacedChroot``.
+    var chrootWarning: String? {
+        misplacedChroot.map {
+            "\($0). The two spellings have separate locks, so stop all clients that use this one before you change it"
+        }
+    }
+
+    /// Explains what to do if the chroot does not exist.
+    var missingChrootDetail: String {
+        if let misplacedChroot { return "this client's chroot does not exist, and is not created: \(misplacedChroot)" }
+        return "this client's chroot does not exist. If the path is correct, create it with "
+            + "`ZooKeeperClient.createRoot(configuration)` or `zklock create-root --servers \(self)`"
+    }
+}
+
 extension ConnectString: CustomStringConvertible {
     var description: String {
         servers.map(\.description).joined(separator: ",") + (chroot == .root ? "" : chroot.string)

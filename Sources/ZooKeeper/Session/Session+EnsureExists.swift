@@ -20,7 +20,7 @@ extension Session {
         handler: @escaping @Sendable (Result<Void, RequestFailure>) -> Void
     ) {
         if let failure = acl.queueAccessFailure { return handler(.failure(failure)) }
-        let request = Request.create(path, data: data, mode: mode.adjusted(for: path), acl: acl)
+        let request = Request.ensuring(path, data: data, mode: mode, acl: acl, mayCreateChroot: mayCreateChroot)
         submit(request, deadline: deadline) { [self] result in
             switch result {
             case .success:
@@ -69,17 +69,24 @@ extension RequestFailure {
     /// access, are also missing.
     static let chrootMissing = RequestFailure(
         .chrootMissing,
-        detail: "this client's chroot and its parent znodes were deleted; recreate them with "
+        detail: "this client's chroot and its parent znodes do not exist. If the path is correct, create them with "
             + "`ZooKeeperClient.createRoot(_:)` or `zklock create-root`")
 }
 
-extension CreateMode {
-    /// Returns the mode in which to create `path`. The chroot is always persistent, because every client that uses it
-    /// needs it to exist. A container would be deleted once its last lock was removed.
-    func adjusted(for path: NodePath) -> CreateMode {
-        path == .root ? .persistent : self
+extension Request {
+    /// Returns the request that creates `path`, or that only checks for it if it is a chroot that must not be created.
+    ///
+    /// The chroot is always persistent, because every client that uses it needs it to exist. A container would be
+    /// deleted once its last lock was removed.
+    static func ensuring(
+        _ path: NodePath, data: [UInt8], mode: CreateMode, acl: [ACL], mayCreateChroot: @autoclosure () -> Bool
+    ) -> Request {
+        guard path == .root else { return .create(path, data: data, mode: mode, acl: acl) }
+        return mayCreateChroot() ? .create(path, data: data, mode: .persistent, acl: acl) : .exists(path, watch: nil)
     }
+}
 
+extension CreateMode {
     /// The mode in which to create the missing parents of a znode with this mode. It always allows children.
     var parentMode: CreateMode {
         switch self {

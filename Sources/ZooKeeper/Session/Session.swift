@@ -63,6 +63,8 @@ package final class Session: Sendable {
     let transport: any Transport
     package let logger: Logger
     let metrics: ClientMetrics?
+    /// Whether a missing chroot is created like any other missing parent.
+    let mayCreateChroot: Bool
     /// Creates the parent znodes of the chroot before a deadline, and returns the failure, if any. This property is
     /// `nil` if the session's owner does not create them.
     let createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)?
@@ -91,6 +93,7 @@ package final class Session: Sendable {
         ephemeralLimit: Int = defaultEphemeralLimit,
         logger: Logger,
         metrics: ClientMetrics? = nil,
+        mayCreateChroot: Bool = true,
         createChrootParents: (@Sendable (ContinuousClock.Instant) async -> RequestFailure?)? = nil,
         onRenewal: (@Sendable () -> Void)? = nil,
         observer: @escaping @Sendable (Session, Event) -> Void
@@ -98,6 +101,7 @@ package final class Session: Sendable {
         self.transport = transport
         self.logger = logger
         self.metrics = metrics
+        self.mayCreateChroot = mayCreateChroot
         self.createChrootParents = createChrootParents
         self.onRenewal = onRenewal
         self.ephemeralLimit = ephemeralLimit

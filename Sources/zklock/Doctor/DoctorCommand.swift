@@ -36,7 +36,7 @@ struct DoctorCommand: AsyncParsableCommand {
     var path: NodePath?
 
     func run() async throws {
-        var configuration = try connection.configuration()
+        var configuration = try connection.configuration(isQuiet: true)
         configuration.connectTimeout = .seconds(5)
         var findings = Findings()
         checkLibrary(&findings)
@@ -44,6 +44,9 @@ struct DoctorCommand: AsyncParsableCommand {
         do {
             let client = try await ZooKeeperClient.connect(configuration)
             findings.ok("connected to \(client.connectedServer ?? "?")")
+            if let advice = configuration.chrootWarning {
+                findings.warning("the chroot contains part of the server list", advice)
+            }
             checkSecurity(configuration, &findings)
             await checkSession(client, requested: configuration.sessionTimeout, check, &findings)
             await checkLock(client, &findings)

@@ -30,6 +30,7 @@ enum Remedy {
         case .notAuthorized:
             return "request the create permission there, authenticate (\(identityOptions)), or specify another path"
         case .tlsFailed: return "check the ports in --servers, and the TLS options (\(tlsOptions))"
+        case .chrootMissing: return "check the chroot in --servers"
         case .libraryMissing: return "install the missing library"
         case .ephemeralOnLocalSession:
             return "set localSessionsUpgradingEnabled=true or localSessionsEnabled=false on all members"

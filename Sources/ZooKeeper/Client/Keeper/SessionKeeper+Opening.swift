@@ -30,6 +30,7 @@ extension SessionKeeper {
                 over: transport, chroot: servers.chroot, timeout: configuration.sessionTimeout,
                 credentials: core.withLock { $0.credentialsToPresent }, lease: configuration.leaseSettings,
                 ephemeralLimit: configuration.maximumEphemeralBytes, logger: logger, metrics: metrics,
+                mayCreateChroot: mayCreateChroot,
                 createChrootParents: { [weak self] in
                     guard let self else { return .chrootMissing }
                     return await createChrootParents(by: $0)

@@ -23,9 +23,7 @@ extension SessionKeeper {
                 completeConnect(session)
             case .failure(let failure) where failure.code == .noNode:
                 let error = ZooKeeperError(
-                    .chrootMissing, operation: "connect", path: servers.chroot,
-                    detail: "this client's chroot does not exist. If the path is correct, create it with "
-                        + "`ZooKeeperClient.createRoot(configuration)` or `zklock create-root --servers \(servers)`")
+                    .chrootMissing, operation: "connect", path: servers.chroot, detail: servers.missingChrootDetail)
                 // Also log the error. A client that connects in the background throws none, and would take its locks
                 // under the wrong chroot.
                 logger.report(.error, "the client's chroot does not exist", metadata: ["zookeeper.error": "\(error)"])
@@ -50,7 +48,11 @@ extension SessionKeeper {
     }
 
     private func completeConnect(_ session: Session) {
-        core.withLock { $0.hasFoundChroot = true }
+        let isFirst = core.withLock { core in
+            defer { core.hasFoundChroot = true }
+            return !core.hasFoundChroot
+        }
+        if isFirst, let warning = servers.chrootWarning { logger.report(.warning, "\(warning)") }
         markEstablished(session)
         firstConnectionResult.resolve(.success(()))
     }

@@ -37,9 +37,6 @@ import Darwin
 ///   super-users and quotas are not supported.
 /// - TTL znodes are always accepted. Real servers require `extendedTypesEnabled=true`.
 /// - There is no limit on packet size or on the number of connections, and the servers never slow down or throttle.
-/// - Creating the chroot itself (`/` for a client of `host:port/app`) in a sequential mode creates a sibling of the
-///   chroot, as on a real server. The returned path differs from a real server's, but the client cannot use it in
-///   either case.
 /// - If a client's chroot is deleted along with its ancestors, the client does not recreate them.
 /// - A connection is lost only when a test injects a fault. The client then reconnects immediately, except after
 ///   ``disconnect(_:)``.
@@ -125,6 +122,7 @@ public final class MemoryEnsemble: Sendable {
     ) async throws(ZooKeeperError) {
         let root = try Self.root(of: configuration)
         guard root != .root else { return }
+        guard configuration.chrootWarning == nil else { return try await connect(configuration).close() }
         var withoutChroot = configuration
         withoutChroot.servers = Self.configuration.servers
         try await connect(withoutChroot).close(afterCreating: root, acl: acl)
