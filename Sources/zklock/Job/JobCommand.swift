@@ -6,7 +6,7 @@ import ZooKeeperLocks
 struct JobCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "job",
-        abstract: "Show, run, pause, resume or remove a scheduled job.",
+        abstract: "Show, run, stop, pause, resume or remove a scheduled job.",
         discussion: """
             These subcommands operate the scheduled jobs of applications, and those of `zklock run --once-per`. To \
             find the jobs under a path, use `zklock ls --jobs`.
@@ -14,11 +14,12 @@ struct JobCommand: ParsableCommand {
             Examples:
               zklock job show /jobs/nightly
               zklock job run --wait /jobs/nightly
+              zklock job stop --reason "wrong input" /jobs/nightly
               zklock job pause --reason "database migration" /jobs/nightly
               zklock job resume /jobs/nightly
             """,
         subcommands: [
-            JobShowCommand.self, JobRunCommand.self, JobWithdrawCommand.self, JobPauseCommand.self,
+            JobShowCommand.self, JobRunCommand.self, JobWithdrawCommand.self, JobStopCommand.self, JobPauseCommand.self,
             JobResumeCommand.self, JobRemoveCommand.self,
         ])
 }
@@ -45,7 +46,7 @@ struct JobOptions: ParsableArguments {
     func report(_ text: String) { Zklock.printMessage("\(path): \(text)") }
 }
 
-/// Who pauses a job or requests a run.
+/// Who pauses a job, or requests or stops a run.
 struct UserOption: ParsableArguments {
     @Option(help: .init("The name to record (default: $SUDO_USER, or the current user).", valueName: "name"))
     var by: String?
@@ -89,7 +90,10 @@ struct JobPauseCommand: AsyncParsableCommand {
             try await control.pause(reason: reason, by: user.name)
             return try await control.status()
         }
-        job.report("paused" + (status?.runs.first?.outcome == .running ? "; the run in progress continues" : ""))
+        job.report(
+            "paused"
+                + (status?.runs.first?.outcome == .running
+                    ? "; the run in progress continues, unless you use zklock job stop" : ""))
         if status?.hasOlderInstance == true {
             job.report("warning: the latest run was made by version 0.3.0, which ignores the pause")
         }

@@ -16,7 +16,8 @@ struct JobRunCommand: CleansUp {
             Without --wait, the command exits when the run has started. If another run is in progress, it stores the \
             request and exits immediately.
 
-            A job of `zklock run --once-per` has no instance that could receive the request. Run its command line instead.
+            A job of `zklock run --once-per` has no instance that could receive the request. Run its command line \
+            instead, with --period.
 
             Exit status: 0 if the run has started, or with --wait has succeeded; 1 if it failed; 124 if no instance \
             started it in time; 125 if the request cannot be made; 64 for a usage error.
@@ -47,7 +48,7 @@ struct JobRunCommand: CleansUp {
 
     @OptionGroup var user: UserOption
 
-    private static func time(_ text: String) throws -> Date {
+    static func time(_ text: String) throws -> Date {
         // The parser would turn 30 February into a day in March.
         let midnight = text.prefix(10) + "T00:00:00Z"
         let isDay = (try? Date(String(midnight), strategy: .iso8601))?.milliseconds.timestamp == String(midnight)
@@ -70,7 +71,7 @@ struct JobRunCommand: CleansUp {
         guard !status.isExternal else {
             throw ZklockError(
                 "\(job.path): only zklock run --once-per runs this job, so no instance could receive a request: "
-                    + "run that command line instead")
+                    + "run that command line instead, with --period to name the period")
         }
         if let current = status.runs.first, current.outcome == .running {
             let text = "the requested run starts after the one that is in progress on \(current.owner)"

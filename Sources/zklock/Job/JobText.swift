@@ -17,7 +17,7 @@ enum JobText {
                 continue
             }
             let cells: [String] = [
-                job.path.string, timestamp(run.scheduledTime), run.outcome.rawValue, "\(run.attempt)",
+                job.path.string, timestamp(run.scheduledTime), state(run), "\(run.attempt)",
                 run.duration?.brief ?? "-", run.lastSuccess.map(timestamp) ?? "never", "\(run.owner)",
             ]
             rows.append(cells + (run.failure.map { [$0] } ?? []))
@@ -47,12 +47,16 @@ enum JobText {
         for run in runs {
             let cells: [String] = [
                 timestamp(run.scheduledTime), "\(run.attempt)", timestamp(run.startTime), run.duration?.brief ?? "-",
-                run.outcome.rawValue, "\(run.owner)",
+                state(run), "\(run.owner)",
                 run.requestedBy.map { "manual (\($0.label ?? $0.host))" } ?? "schedule",
             ]
             rows.append(cells + (run.failure.map { [$0] } ?? []))
         }
         return QueueText.aligned(rows)
+    }
+
+    private static func state(_ run: JobRun) -> String {
+        run.stop == nil ? run.outcome.rawValue : run.outcome == .running ? "stopping" : "stopped"
     }
 
     private static func nextRun(_ status: JobStatus, now: Date) -> String {
@@ -79,6 +83,7 @@ enum JobText {
 
     /// Describes how a run has ended.
     static func outcome(_ run: JobRun) -> String {
+        if run.stop != nil, let summary = run.failure { return "\(name(run)) on \(run.owner) was \(summary)" }
         guard let duration = run.duration else {
             return "\(name(run)) was interrupted, because \(run.owner) crashed or lost its lock"
         }
@@ -139,9 +144,14 @@ enum JobText {
         if let label = run.owner.label { line.add("label", label) }
         line.add("manual", run.requestedBy != nil)
         if let owner = run.requestedBy { line.add("requestedBy", operatorObject(owner)) }
+        if let stop = run.stop {
+            var object = operatorObject(stop.owner)
+            object.add("reason", stop.reason)
+            line.add("stop", object)
+        }
     }
 
-    /// Returns who has paused a job or requested a run, and when.
+    /// Returns who has paused a job, or requested or stopped a run, and when.
     private static func operatorObject(_ owner: Owner) -> JSONLine {
         var object = JSONLine()
         if let user = owner.label { object.add("user", user) }

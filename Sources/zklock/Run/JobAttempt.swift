@@ -7,6 +7,9 @@ struct JobAttempt: Sendable {
     fileprivate let attempt: JobLedger.Attempt
     let lease: Lease
 
+    /// Waits until an operator stops the attempt, and returns who did so and why, or `nil` if the client closes first.
+    func waitForStop() async -> String? { await ledger.waitForStop(of: attempt) }
+
     /// Records the outcome, and returns the error if that is not possible.
     ///
     /// - Parameter failure: Why the attempt failed, or `nil` if it has completed the period.

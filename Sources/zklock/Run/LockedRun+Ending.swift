@@ -89,7 +89,7 @@ extension LockedRun {
         func endEarly() {
             TimerThread.shared.schedule(at: earlyDeadline) { [continuation] in continuation.yield(.releaseEnded) }
         }
-        let isHeld = lease?.isHeld == true && (stopReason == nil || hasReachedMaxHold)
+        let isHeld = lease?.isHeld == true && (stopReason == nil || earlyEnd != nil)
         if !isHeld || interruption != nil || isInterruptedAtTerminal { endEarly() }
         if case .interrupted = ending { endEarly() }
         var endingOnFailure = ending

@@ -20,11 +20,17 @@ extension LockedRun {
         if let interruption { return RunOutcome(signal: interruption) }
         let reason: String
         switch skip {
+        case .complete where plan.period?.requester != nil:
+            reporter.error("\(plan.path): that period has already succeeded, so the command was not started")
+            return .exit(plan.skipExitCode ?? 0)
         case .complete:
             // Print nothing by default, because cron emails any output.
             reporter.detail("\(plan.path): the current period is complete, so the command was not started")
             return .exit(plan.skipExitCode ?? 0)
         case .paused(let pause): reason = "the job was \(JobText.describe(pause)); to end that, use zklock job resume"
+        case .stopped(let summary):
+            let start = plan.period?.times.lowerBound.timestamp ?? ""
+            reason = "this period's run was \(summary ?? "stopped"); to repeat it, add --period \(start)"
         case .overtaken(let start, let warning):
             reason = warning ?? "its period did not succeed, but the period of \(start.timestamp) has already begun"
         }

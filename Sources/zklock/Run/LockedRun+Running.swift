@@ -56,9 +56,9 @@ extension LockedRun {
     }
 
     /// Stops the command as if the lock had been lost. The lock stays held until the command's processes have exited.
-    mutating func handleMaxHold() {
-        guard pendingOutcome == nil, loss == nil else { return }
-        hasReachedMaxHold = true
+    mutating func stopCommand(because reason: String) {
+        guard pendingOutcome == nil, loss == nil, earlyEnd == nil else { return }
+        earlyEnd = reason
         guardian.send(.stop)
         scheduleFallbackKill(isLeaseExpired: false)
     }
@@ -106,8 +106,16 @@ extension LockedRun {
         switch report {
         case .started(let pid):
             reporter.detail("command started as process \(pid)")
+            if let attempt {
+                Task { [continuation] in
+                    if let reason = await attempt.waitForStop() { continuation.yield(.mustEndEarly(reason: reason)) }
+                }
+            }
             guard let maxHold = plan.maxHold else { break }
-            TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in continuation.yield(.maxHoldElapsed) }
+            let reason = "still running after \(maxHold.brief), the limit set by --max-hold"
+            TimerThread.shared.schedule(at: .now + maxHold) { [continuation] in
+                continuation.yield(.mustEndEarly(reason: reason))
+            }
         case .notStarted:
             stopReason = lossText
             reporter.error("\(plan.path): \(lossText); the command was not started")
@@ -119,14 +127,7 @@ extension LockedRun {
         case .suspended(let signal): await suspend(by: signal)
         case .stopping(let overdue):
             isStopping = true
-            let reason =
-                if overdue {
-                    explaining("no response from the servers for too long")
-                } else if hasReachedMaxHold, let maxHold = plan.maxHold {
-                    "still running after \(maxHold.brief), the limit set by --max-hold"
-                } else {
-                    lossText
-                }
+            let reason = overdue ? explaining("no response from the servers for too long") : earlyEnd ?? lossText
             stopReason = reason
             reporter.error("\(plan.path): \(reason); stopping the command")
         case .resigning: isStopping = true

@@ -30,8 +30,8 @@ struct LockedRun {
         case fallbackKill
         /// The `--hold-for` period has elapsed.
         case holdForElapsed
-        /// The command has run for as long as `--max-hold` allows.
-        case maxHoldElapsed
+        /// The command has run for as long as `--max-hold` allows, or an operator has stopped the run.
+        case mustEndEarly(reason: String)
         /// The command must not run in its `--once-per` period.
         case periodSkipped(ExternalPeriod.Skip)
         /// The start of an attempt for the current period was recorded, or could not be.
@@ -84,7 +84,8 @@ struct LockedRun {
     var pendingOutcome: RunOutcome?
     /// Whether a timeout has expired, in which case clean-up has to be quick.
     var hasTimedOut = false
-    var hasReachedMaxHold = false
+    /// Why the command has to stop although the lock is still held.
+    var earlyEnd: String?
     /// Whether the lock is held, but the command cannot start until its attempt has been recorded.
     var isBeginningAttempt = false
     /// The attempt for the current `--once-per` period, once its start has been recorded.
@@ -148,9 +149,9 @@ struct LockedRun {
         case .guardian(let report): return pendingOutcome == nil ? await handleGuardianReport(report) : nil
         case .lease(let event, let lease): if lease === self.lease { return handleLeaseEvent(event) }
         case .suspensionDelayElapsed: if isSuspended { resume() }
-        case .fallbackKill: if loss != nil || hasReachedMaxHold { (usedFallbackKill, isStopping) = (true, true) }
+        case .fallbackKill: if loss != nil || earlyEnd != nil { (usedFallbackKill, isStopping) = (true, true) }
         case .holdForElapsed: return pendingOutcome
-        case .maxHoldElapsed: handleMaxHold()
+        case .mustEndEarly(let reason): stopCommand(because: reason)
         case .periodSkipped(let skip): return skipPeriod(skip)
         case .attemptBegan(let result, let lease): return await handleAttempt(result, lease)
         case .attemptFinished, .releaseEnded: break

@@ -32,7 +32,8 @@ struct RunCommand: ParsableCommand {
             any machine, in the period in which zklock was invoked. The periods day, week (from Monday) and month \
             follow the local calendar. A duration is counted from the Unix epoch, so 1d starts at midnight UTC. If the \
             command fails, the next invocation runs it again. The command receives the start of the period in \
-            ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows and pauses the job.
+            ZKLOCK_PERIOD_START, in seconds since the epoch. `zklock job` shows, stops and pauses the job. To repeat \
+            a failed or stopped period by hand, name it with --period, which also overrides a pause.
 
             Ctrl-C also stops the script that called zklock, unless the command handles the signal and exits normally.
 
@@ -43,9 +44,9 @@ struct RunCommand: ParsableCommand {
 
             Exit status: the command's own status (128 + n if signal n terminated it); 124 if the lock was not \
             acquired in time; 123 if the lock was lost while the command was running or before it could start, or if \
-            --max-hold stopped the command; 122 if --once-per skipped a period that has not succeeded, because the job \
-            is paused or a later period has begun; 125 if zklock itself failed; 126 if the command cannot be run; 127 \
-            if it is not found; 64 for a usage error.
+            --max-hold or `zklock job stop` stopped the command; 122 if --once-per skipped a period that has not \
+            succeeded, because the job is paused, its run was stopped or a later period has begun; 125 if zklock itself \
+            failed; 126 if the command cannot be run; 127 if it is not found; 64 for a usage error.
 
             Examples:
               zklock run /locks/backup -- ./backup.sh /srv
@@ -102,6 +103,13 @@ struct RunCommand: ParsableCommand {
         help: .init("The time zone for --once-per day, week or month (default: this machine's).", valueName: "name"),
         transform: SystemTimeZone.validated)
     var timeZone: String?
+
+    @Option(
+        help: .init(
+            "With --once-per, run the period that contains this time, from `zklock job show`, instead of the current one.",
+            valueName: "time"),
+        transform: JobRunCommand.time)
+    var period: Date?
 
     @Option(
         help: .init(
@@ -182,6 +190,12 @@ struct RunCommand: ParsableCommand {
         if let skipExitCode, !(0...255).contains(skipExitCode) {
             throw ValidationError("--skip-exit-code must be from 0 to 255, but is \(skipExitCode)")
         }
+        if let period {
+            guard oncePer != nil else { throw ValidationError("--period needs --once-per") }
+            guard period.milliseconds >= 0, period <= Date() else {
+                throw ValidationError("--period must be between 1970 and now, but is \(period.milliseconds.timestamp)")
+            }
+        }
         guard let oncePer else {
             guard timeZone != nil || skipExitCode != nil else { return }
             throw ValidationError("\(timeZone == nil ? "--skip-exit-code" : "--time-zone") needs --once-per")
@@ -227,7 +241,8 @@ struct RunCommand: ParsableCommand {
         plan.conflictExitCode = conflictExitCode
         plan.holdFor = holdFor
         plan.maxHold = maxHold
-        plan.period = oncePer?.period(containing: Int(Date().timeIntervalSince1970), in: timeZone)
+        plan.period = oncePer?.period(containing: Int((period ?? Date()).timeIntervalSince1970), in: timeZone)
+        if period != nil { plan.period?.requester = Environment["SUDO_USER"] ?? ProcessInfo.processInfo.userName }
         plan.skipExitCode = skipExitCode
         for path in also where !plan.paths.contains(path) { plan.otherPaths.append(path) }
         try options.execute(plan)

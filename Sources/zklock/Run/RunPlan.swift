@@ -35,7 +35,7 @@ struct RunPlan: Sendable {
     var holdFor: Duration?
     /// The maximum time for which the command may run.
     var maxHold: Duration?
-    /// The period in which zklock was invoked, and in which the command succeeds at most once.
+    /// The period in which zklock was invoked or that `--period` names, and in which the command succeeds at most once.
     var period: ExternalPeriod?
     /// The exit status if the command is skipped, or `nil` for one that depends on the reason.
     var skipExitCode: Int32?

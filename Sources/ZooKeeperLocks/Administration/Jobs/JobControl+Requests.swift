@@ -143,7 +143,7 @@ extension JobControl {
         return !isStarted
     }
 
-    private static func wait(forAnyOf watches: [Watch], until deadline: ContinuousClock.Instant?) async {
+    static func wait(forAnyOf watches: [Watch], until deadline: ContinuousClock.Instant?) async {
         await withTaskGroup { group in
             for watch in watches { group.addTask { _ = try? await watch.event() } }
             if let deadline { group.addTask { try? await Task.sleep(until: deadline) } }

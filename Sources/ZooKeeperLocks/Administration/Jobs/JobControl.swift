@@ -6,7 +6,7 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// Inspects, starts, pauses and removes a scheduled job, from any process.
+/// Inspects, starts, stops, pauses and removes a scheduled job, from any process.
 ///
 /// ```swift
 /// let job = try client.jobControl("/jobs/nightly")
@@ -14,9 +14,11 @@ import Foundation
 /// ```
 ///
 /// Every method throws `ZooKeeperError` with the code `invalidArgument` if one of the job's znodes has an unknown
-/// format, or one of the errors common to all requests. See <doc:OperatingJobs>.
+/// format, or one of the errors common to all requests. A change that conflicts with other writes is retried until the
+/// client's request timeout has passed, and then throws `requestTimedOut`. See <doc:OperatingJobs>.
 public struct JobControl: Sendable {
     let store: JobStore
+    var clock: any JobClock = SystemJobClock()
 
     /// The path of the job.
     public var path: NodePath { store.path }
@@ -41,16 +43,38 @@ public struct JobControl: Sendable {
     public func pause(reason: String, by user: String? = nil) async throws(ZooKeeperError) {
         try check(reason, named: "reason", limit: 1024, operation: "pause")
         let pause = JobControlRecord.Pause(owner: try owner(user, operation: "pause"), reason: reason)
-        try await change("pause") { control, _ in control.pause = pause }
+        let now = clock.now.milliseconds
+        var (attempts, blocker, failure): (Int, Task<Void, any Error>?, ZooKeeperError?) = (0, nil, nil)
+        do throws(ZooKeeperError) {
+            try await change("pause") { control, _ in
+                attempts += 1
+                if attempts == 2 { blocker = blockRuns() }
+                control.beginPause(pause, at: now)
+            }
+        } catch {
+            failure = error
+        }
+        blocker?.cancel()
+        _ = await blocker?.result
+        if let failure { throw failure }
+    }
+
+    /// Queues for the job's lock and holds it until the task is cancelled. Every period's run writes the control znode,
+    /// so a job whose period is shorter than this client's round trip would otherwise win every conflict.
+    private func blockRuns() -> Task<Void, any Error> {
+        Task.detached {
+            let lock = try DistributedLock(path, client: client, options: .init(label: "pausing the job"))
+            try await lock.withLock { _ in _ = await Promise<Void>().valueUnlessCancelled() }
+        }
     }
 
     /// Ends a pause. It has no effect if the job is not paused.
     ///
-    /// A period that began during the pause counts as missed; see ``ScheduledJob/Options/makesUpMissedPeriod``.
+    /// A period that began during the pause runs only with ``ScheduledJob/Options/makesUpMissedPeriod``.
     ///
     /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``.
     public func resume() async throws(ZooKeeperError) {
-        try await change("resume") { control, _ in control.pause = nil }
+        try await change("resume") { control, _ in control.endPause(at: clock.now.milliseconds) }
     }
 
     /// Deletes the job's record, history, pause and pending request. It has no effect if there is no job at ``path``.
@@ -59,7 +83,7 @@ public struct JobControl: Sendable {
     ///
     /// - Throws: `ZooKeeperError` with the code `notEmpty` if a run is in progress or about to start.
     public func remove() async throws(ZooKeeperError) {
-        try await repeating { () async throws(ZooKeeperError) in
+        try await repeating("remove") { () async throws(ZooKeeperError) in
             let state = try await store.readState()
             var transaction = Transaction()
             func delete<Value>(_ stored: Stored<Value>) {
@@ -74,13 +98,7 @@ public struct JobControl: Sendable {
                 throw error(
                     .notEmpty, "remove", "a run is in progress; stop the job's instances, or wait for it to end")
             }
-            do throws(ZooKeeperError) {
-                _ = try await client.commit(transaction)
-                return true
-            } catch {
-                guard error.code == .badVersion || error.code == .noNode else { throw error }
-                return false
-            }
+            return try await store.commitUnlessChanged(transaction)
         }
     }
 
@@ -88,28 +106,51 @@ public struct JobControl: Sendable {
     func change(_ operation: String, _ change: (inout JobControlRecord, JobState) throws(ZooKeeperError) -> Void)
         async throws(ZooKeeperError)
     {
-        try await repeating { () async throws(ZooKeeperError) in
-            // An unchanged value is not written, so an outdated one would not be noticed.
-            try await client.sync(path)
-            let state = try await store.readState()
+        var conflicting: JobState?
+        try await repeating(operation) { () async throws(ZooKeeperError) in
+            let state = try await readState(afterConflictWith: conflicting.take())
             guard state.exists else { throw missingJob(operation) }
             let old = state.control.value ?? JobControlRecord()
             var new = old
             try change(&new, state)
             guard new != old else { return true }
-            return try await store.replace(state.control, with: new, acl: nil)
+            if try await store.replace(state.control, with: new, acl: nil) { return true }
+            conflicting = state
+            return false
         }
     }
 
-    /// Calls `attempt` until it returns `true`, and after retriable errors until the request timeout has passed.
-    private func repeating(_ attempt: () async throws(ZooKeeperError) -> Bool) async throws(ZooKeeperError) {
+    /// Reads the current state. After a conflict it reads only the control znode, so that the next write follows within
+    /// one round trip, unless the attempts may show that another request has started.
+    private func readState(afterConflictWith previous: JobState?) async throws(ZooKeeperError) -> JobState {
+        if var state = previous, let taken = state.control.value?.takenRequests {
+            state.control = try await store.read(JobControlRecord.self)
+            if state.control.value?.takenRequests == taken { return state }
+        }
+        // An unchanged value is not written, so an outdated one would not be noticed.
+        try await client.sync(path)
+        return try await store.readState()
+    }
+
+    /// Calls `attempt` again after it returns `false` or throws a retriable error, until the request timeout has passed.
+    func repeating(_ operation: String, _ attempt: () async throws(ZooKeeperError) -> Bool) async throws(ZooKeeperError)
+    {
         let deadline = ContinuousClock.now + client.configuration.requestTimeout
+        var conflicts = 0
         while true {
             do throws(ZooKeeperError) {
                 if try await attempt() { return }
             } catch {
                 guard error.isRetriable, ContinuousClock.now < deadline else { throw error }
                 await error.pauseIfBusy()
+                continue
+            }
+            conflicts += 1
+            // On a slow link, the first attempt alone can take as long as the timeout.
+            guard conflicts < 4 || ContinuousClock.now < deadline else {
+                throw error(
+                    .requestTimedOut, operation,
+                    "other clients kept changing the job until the request timeout; try again closer to the servers")
             }
         }
     }
@@ -120,7 +161,7 @@ public struct JobControl: Sendable {
         return .current(label: user.isEmpty ? nil : user)
     }
 
-    private func check(_ text: String, named name: String, limit: Int, operation: String) throws(ZooKeeperError) {
+    func check(_ text: String, named name: String, limit: Int, operation: String) throws(ZooKeeperError) {
         guard text.utf8.count > limit else { return }
         throw error(
             .dataTooLarge, operation, "the \(name) is \(text.utf8.count) bytes, but the limit is \(limit) bytes")
@@ -137,12 +178,12 @@ public struct JobControl: Sendable {
 }
 
 extension JobState {
-    fileprivate var exists: Bool { control.value != nil || record.value != nil }
+    var exists: Bool { control.value != nil || record.value != nil }
 }
 
 extension ScheduledJob {
-    /// The operations for inspecting, starting, pausing and removing this job.
-    public var control: JobControl { JobControl(store: ledger.store) }
+    /// The operations for inspecting, starting, stopping, pausing and removing this job.
+    public var control: JobControl { JobControl(store: ledger.store, clock: options.clock ?? SystemJobClock()) }
 }
 
 extension ZooKeeperClient {

@@ -14,10 +14,18 @@ public struct JobRun: Hashable, Sendable {
         case running
         /// The body returned, so the period is complete.
         case succeeded
-        /// The body threw an error.
+        /// The body threw an error, or the run was stopped; see ``JobRun/stop``.
         case failed
         /// The runner crashed or lost its lock before it could record an outcome.
         case interrupted
+    }
+
+    /// Who stopped a run, and why.
+    public struct Stop: Hashable, Sendable {
+        /// The process that stopped the run. Its ``Owner/label`` is the name of the user.
+        public var owner: Owner
+        /// The reason that the user gave.
+        public var reason: String
     }
 
     /// The start of the period that the attempt belongs to.
@@ -32,13 +40,15 @@ public struct JobRun: Hashable, Sendable {
     public var outcome: Outcome
     /// How long the body ran, or `nil` if the attempt is running or was interrupted.
     public var duration: Duration?
-    /// The description of the error, if the attempt failed. Another process wrote this text, so escape it for display.
+    /// The description of the error or the stop, if any. Another process wrote this text, so escape it for display.
     public var failure: String?
     /// The scheduled time of the latest period that was completed, or `nil` if none has been.
     public var lastSuccess: Date?
     /// The process that requested the run, or `nil` if the schedule started it. Its ``Owner/label`` is the name of the
     /// user. See ``JobControl/run(for:by:startTimeout:)``.
     public var requestedBy: Owner?
+    /// Who stopped the run, or `nil` if it was not stopped. See ``JobControl/stop(reason:by:timeout:)``.
+    public var stop: Stop?
 }
 
 extension ZooKeeperClient {
@@ -69,6 +79,7 @@ extension JobRun {
             scheduledTime: Date(milliseconds: record.scheduled), attempt: record.attempt, owner: record.owner,
             startTime: Date(milliseconds: record.started), outcome: outcome,
             duration: record.duration.map(Duration.milliseconds), failure: record.failure,
-            lastSuccess: record.lastSuccess.map(Date.init(milliseconds:)), requestedBy: record.request?.owner)
+            lastSuccess: record.lastSuccess.map(Date.init(milliseconds:)), requestedBy: record.request?.owner,
+            stop: record.stop.map { Stop(owner: $0.owner, reason: $0.reason) })
     }
 }

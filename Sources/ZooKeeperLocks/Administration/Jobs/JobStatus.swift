@@ -35,7 +35,7 @@ public struct JobStatus: Hashable, Sendable {
     /// The start of the next period, or `nil` if there is none or the schedule is unknown.
     ///
     /// The instances update this time in each period. It is in the past if none is running, or if all of them are
-    /// waiting for a run that is in progress.
+    /// waiting for a run that is in progress. While the job is paused, it can be up to 10 s behind.
     public var nextScheduledTime: Date?
     /// The pause, or `nil` if the job is not paused.
     public var pause: Pause?
@@ -66,18 +66,17 @@ public struct JobStatus: Hashable, Sendable {
 extension JobStore {
     /// Reads the job's state and its attempts, newest first, and finds out whether the latest one is still running.
     func readRuns() async throws(ZooKeeperError) -> (state: JobState, runs: [JobRun]) {
-        var withoutHolder: JobRecord?
-        while true {
-            let state = try await readState()
-            let attempts = state.attempts
-            var isHeld = false
-            // The runner may have recorded its outcome between the two reads, so only a repeated record is conclusive.
-            if let latest = attempts.last, latest.outcome == .running, latest != withoutHolder {
-                isHeld = try await client.childrenIfExists(path)?.contains(latest.holder) ?? false
-                withoutHolder = latest
-                guard isHeld else { continue }
+        var state = try await readState()
+        var isHeld = false
+        if let latest = state.attempts.last, latest.outcome == .running {
+            isHeld = try await client.childrenIfExists(path)?.contains(latest.holder) ?? false
+            if !isHeld {
+                // The runner may have recorded its outcome between the two reads. A later attempt has only just started,
+                // and checking that one too would never end if the job's periods are short.
+                state = try await readState()
+                isHeld = state.attempts.last?.holder != latest.holder
             }
-            return (state, attempts.reversed().enumerated().map { JobRun($1, isHeld: $0 == 0 && isHeld) })
         }
+        return (state, state.attempts.reversed().enumerated().map { JobRun($1, isHeld: $0 == 0 && isHeld) })
     }
 }

@@ -7,21 +7,17 @@ internal import CoreMetrics
 /// The metrics of one scheduled job. Every instance reports the shared record, not only its own runs.
 struct JobMetrics: Sendable {
     #if MetricsSupport
-    private let gauges: (lastSuccess: Gauge, lastStart: Gauge, lastDuration: Gauge, lastFailed: Gauge)?
-    private let paused: Gauge?
+    private let path: NodePath
+    private let gauges: JobGauges?
     private let skipped: [JobNotice.SkipReason: Counter]
     #endif
 
     init(_ path: NodePath, client: ZooKeeperClient) {
         #if MetricsSupport
-        let (factory, dimension) = ((client.metricsBackend ?? MetricsBackend.current)?.factory, ("path", path.string))
-        func gauge(_ name: String, _ factory: any MetricsFactory) -> Gauge {
-            Gauge(label: "zookeeper.job.\(name)", dimensions: [dimension], factory: factory)
-        }
-        gauges = factory.map {
-            (gauge("last_success", $0), gauge("last_start", $0), gauge("last_duration", $0), gauge("last_failed", $0))
-        }
-        paused = factory.map { gauge("paused", $0) }
+        let backend = client.metricsBackend ?? MetricsBackend.current
+        let (factory, dimension) = (backend?.factory, ("path", path.string))
+        self.path = path
+        gauges = backend.map { backend in backend.attachments.value(of: JobGauges.self) { JobGauges(backend.factory) } }
         // Create the counters now, because a monitoring system cannot see an increase in a series that is new.
         skipped = JobNotice.SkipReason.allCases.reduce(into: [:]) { counters, reason in
             counters[reason] = factory.map {
@@ -32,9 +28,21 @@ struct JobMetrics: Sendable {
         #endif
     }
 
+    func addInstance() {
+        #if MetricsSupport
+        gauges?.addInstance(of: path)
+        #endif
+    }
+
+    func removeInstance(keepingGauges: Bool) {
+        #if MetricsSupport
+        gauges?.removeInstance(of: path, keepingGauges: keepingGauges)
+        #endif
+    }
+
     func reportInterruption() {
         #if MetricsSupport
-        gauges?.lastFailed.record(1)
+        gauges?.set(.lastFailed, of: path, to: 1)
         #endif
     }
 
@@ -46,13 +54,16 @@ struct JobMetrics: Sendable {
 
     func report(_ record: JobRecord?, isPaused: Bool) {
         #if MetricsSupport
-        paused?.record(isPaused ? 1 : 0)
-        guard let gauges, let record else { return }
-        gauges.lastSuccess.record(Double(record.lastSuccess ?? 0) / 1000)
-        gauges.lastStart.record(Double(record.started) / 1000)
-        guard let duration = record.duration else { return }
-        gauges.lastDuration.record(Double(duration) / 1000)
-        gauges.lastFailed.record(record.outcome == .failed && record.isCancelled != true ? 1 : 0)
+        guard let gauges else { return }
+        func seconds(_ milliseconds: Int64?) -> Double? { milliseconds.map { Double($0) / 1000 } }
+        gauges.set(.paused, of: path, to: isPaused ? 1 : 0)
+        gauges.set(.lastSuccess, of: path, to: seconds(record?.lastSuccess))
+        gauges.set(.lastStart, of: path, to: seconds(record?.started))
+        // During a run, the other gauges keep describing the previous attempt.
+        let (hasEnded, isCancelled) = (record?.outcome != .running, record?.isCancelled == true)
+        gauges.set(.lastDuration, of: path, to: seconds(record?.duration), replacing: hasEnded)
+        let hasFailed = record?.outcome == .failed && !isCancelled
+        gauges.set(.lastFailed, of: path, to: hasFailed ? 1 : 0, replacing: hasEnded || isCancelled)
         #endif
     }
 }

@@ -12,11 +12,15 @@ struct JobPolicy: Sendable {
 
     /// The most periods that are counted after a gap, which limits the search through the schedule.
     static let maximumCountedPeriods = 1000
+    /// How far an operator's clock may be behind before the time of a resumption is ignored.
+    private static let toleratedSkew: Int64 = 60_000
 
     private let schedule: JobSchedule
     private let options: ScheduledJob.Options
-    /// When this instance started or saw the job resumed, or `nil` while the job is paused.
+    /// When this instance started or the job was resumed, or `nil` while the job is paused.
     private var activeSince: Int64?
+    /// When this instance last found the job paused.
+    private var lastSeenPaused: Int64 = 0
     /// When this instance may retry the latest failed attempt.
     private var retry: (holder: String, time: Int64)?
     /// A period that needs no further attempt, even if the job's record is deleted.
@@ -48,7 +52,8 @@ struct JobPolicy: Sendable {
         at now: Int64, record: JobRecord?, control: JobControlRecord?, since: Int64?, holdsLock: Bool
     ) -> Decision {
         let period = schedule.period(containing: now)
-        accountForPeriods(before: period, at: now, record: record, control: control, since: since)
+        let pauseTimes = pauseTimes(in: control, at: now)
+        accountForPeriods(before: period, at: now, record: record, control: control, since: since, pause: pauseTimes)
         // Removing a job also deletes its pause and its failed attempts, which must not start a run.
         if hasControl, control == nil {
             finishedPeriod = period?.start
@@ -57,19 +62,31 @@ struct JobPolicy: Sendable {
         hasControl = control != nil
         if let pause = control?.pause {
             if activeSince != nil { notices.append(.paused(pause)) }
-            activeSince = nil
+            (activeSince, lastSeenPaused) = (nil, now)
         } else if activeSince == nil {
             if hasControl { notices.append(.resumed) }
-            activeSince = now
+            activeSince = pauseTimes?.end ?? now
         }
         if holdsLock, let record, record.outcome == .running, interruptedHolder != record.holder {
             interruptedHolder = record.holder
-            notices.append(.interrupted(record, isLast: record.countedAttempts >= options.maximumAttempts))
+            let isLast = record.countedAttempts >= options.maximumAttempts
+            if !record.isPeriodStopped { notices.append(.interrupted(record, isLast: isLast)) }
         }
         if let wrongUntil, now < wrongUntil { return .wait(until: wrongUntil) }
         if let request = control?.request { return decide(request, in: period, at: now) }
         guard let period else { return .wait(until: schedule.next(after: now)) }
-        return decide(period, at: now, record: record, since: since)
+        return decide(period, at: now, record: record, since: since, pause: pauseTimes)
+    }
+
+    /// Returns the times of the latest pause. What this instance has seen takes precedence over the operators' clocks.
+    private func pauseTimes(in control: JobControlRecord?, at now: Int64) -> JobControlRecord.PauseTimes? {
+        guard activeSince == nil else { return control?.latestPause }
+        guard control?.pause == nil else { return .init(start: .min) }
+        // A run or an outage can keep the instance from seeing the resumption until a later period.
+        guard let end = control?.latestPause?.end, end >= lastSeenPaused - Self.toleratedSkew else {
+            return .init(start: .min, end: now)
+        }
+        return .init(start: .min, end: min(now, max(end, lastSeenPaused + 1)))
     }
 
     private func decide(_ request: JobRequest, in current: JobPeriod?, at now: Int64) -> Decision {
@@ -81,7 +98,9 @@ struct JobPolicy: Sendable {
         return .run(JobPeriod(start: start, end: schedule.next(after: start)), request: request)
     }
 
-    private mutating func decide(_ period: JobPeriod, at now: Int64, record: JobRecord?, since: Int64?) -> Decision {
+    private mutating func decide(
+        _ period: JobPeriod, at now: Int64, record: JobRecord?, since: Int64?, pause: JobControlRecord.PauseTimes?
+    ) -> Decision {
         let previous = record?.scheduled == period.start ? record : nil
         // Only the lock shows whether the attempt is still running.
         if let previous, previous.outcome == .running, interruptedHolder != previous.holder { return .run(period) }
@@ -95,7 +114,9 @@ struct JobPolicy: Sendable {
         guard let activeSince else { return skip(period, .paused, isStarted: isStarted) }
         if !isStarted, period.start < activeSince {
             guard period.start >= since ?? .min else { return .wait(until: period.end) }
-            guard options.makesUpMissedPeriod else { return skip(period, .missed, isStarted: false) }
+            guard options.makesUpMissedPeriod else {
+                return skip(period, pause?.contains(period.start) == true ? .paused : .missed, isStarted: false)
+            }
         }
         if let limit = options.maximumLateness, .milliseconds(now - period.start) > limit {
             return skip(period, .late, isStarted: isStarted)
@@ -125,6 +146,7 @@ struct JobPolicy: Sendable {
     mutating func correctClock(by correction: Int64) {
         guard correction != 0 else { return }
         activeSince? += correction
+        lastSeenPaused += correction
         retry?.time += correction
         (finishedPeriod, wrongUntil) = (nil, nil)
     }
@@ -152,7 +174,8 @@ struct JobPolicy: Sendable {
 
     /// Reports the periods that have ended without an attempt.
     private mutating func accountForPeriods(
-        before period: JobPeriod?, at now: Int64, record: JobRecord?, control: JobControlRecord?, since: Int64?
+        before period: JobPeriod?, at now: Int64, record: JobRecord?, control: JobControlRecord?, since: Int64?,
+        pause: JobControlRecord.PauseTimes?
     ) {
         // Earlier instances have accounted for the periods before the one that they last published.
         let published = control?.timetable.map { ($0.next ?? .max) - 1 }
@@ -161,8 +184,14 @@ struct JobPolicy: Sendable {
         guard let period, case let start = max(known, record?.scheduled ?? .min, since ?? .min),
             start < period.start - 1, let first = schedule.next(after: start), first < period.start
         else { return }
-        let count = sequence(first: first) { [schedule] in schedule.next(after: $0) }
-            .lazy.prefix(Self.maximumCountedPeriods).prefix { $0 < period.start }.count { _ in true }
-        notices.append(.skipped(from: first, count: count, activeSince == nil ? .paused : .missed))
+        let starts = sequence(first: first) { [schedule] in schedule.next(after: $0) }
+            .lazy.prefix(Self.maximumCountedPeriods).prefix { $0 < period.start }
+        let skipped: [JobNotice.SkipReason: [Int64]] = Dictionary(grouping: starts) {
+            pause?.contains($0) == true ? .paused : .missed
+        }
+        for reason in JobNotice.SkipReason.allCases {
+            guard let starts = skipped[reason], let first = starts.first else { continue }
+            notices.append(.skipped(from: first, count: starts.count, reason))
+        }
     }
 }

@@ -5,7 +5,7 @@ import ZooKeeper
 enum JobNotice: Equatable, Sendable {
     enum SkipReason: String, CaseIterable, Sendable { case missed, late, paused }
 
-    /// No further attempt is made for `count` consecutive periods, although they are not complete.
+    /// No further attempt is made for `count` periods, although they are not complete.
     case skipped(from: Int64, count: Int, SkipReason)
     /// The attempt has no outcome although its runner no longer holds the lock.
     case interrupted(JobRecord, isLast: Bool)

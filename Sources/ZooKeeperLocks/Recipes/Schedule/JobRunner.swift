@@ -34,6 +34,9 @@ struct JobRunner {
     private var isStopping: Bool { job.client.mustStopCurrentTask }
 
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
+        reporter.metrics.addInstance()
+        // After an error the gauges remain, so that the job is reported as overdue.
+        defer { reporter.metrics.removeInstance(keepingGauges: !isStopping) }
         while !isStopping {
             do {
                 guard try await pass(isolation: isolation, body) else { return }
@@ -65,7 +68,7 @@ struct JobRunner {
             reporter.log(.warning, "a requested run was rejected: \(reason)")
         case .wait(let time):
             // After a conflict, the watch ends the sleep immediately.
-            if timetables.needsPublishing(timetable, over: control.value?.timetable),
+            if timetables.needsPublishing(timetable, over: control.value),
                 try await change(control, { $0.timetable = timetable })
             {
                 timetables.recordPublished(timetable)
@@ -77,8 +80,25 @@ struct JobRunner {
         return true
     }
 
-    private func read() async throws(LockError) -> (Stored<JobControlRecord>, Watch?, JobRecord?) {
-        try await RetryDeadline.unlimited.perform(on: job.path) { () async throws(ZooKeeperError) in
+    /// Retries `request` until the servers respond or the instance must stop.
+    private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
+        -> R
+    {
+        let task = Task { [path = job.path] in try await RetryDeadline.unlimited.perform(on: path, request) }
+        await withTaskCancellationHandler {
+            await ServiceShutdown.observe {
+                _ = await task.result
+            } onShutdown: {
+                task.cancel()
+            }
+        } onCancel: {
+            task.cancel()
+        }
+        return try await task.value
+    }
+
+    private func read() async throws -> (Stored<JobControlRecord>, Watch?, JobRecord?) {
+        try await perform { [store] () async throws(ZooKeeperError) in
             var (control, watch): (Stored<JobControlRecord>, Watch?)
             do throws(ZooKeeperError) {
                 let watched = try await store.watchControl()
@@ -112,11 +132,11 @@ struct JobRunner {
 
     /// Changes the control znode, and returns `false` if another client has changed it first.
     private func change(_ control: Stored<JobControlRecord>, _ change: (inout JobControlRecord) -> Void)
-        async throws(LockError) -> Bool
+        async throws -> Bool
     {
         var new = control.value ?? JobControlRecord()
         change(&new)
-        return try await RetryDeadline.unlimited.perform(on: job.path) { () async throws(ZooKeeperError) in
+        return try await perform { [store, job, new] () async throws(ZooKeeperError) in
             try await store.replace(control, with: new, acl: job.options.acl)
         }
     }
@@ -132,7 +152,7 @@ struct JobRunner {
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
             let publishes =
-                request == nil && timetables.needsPublishing(timetable, over: state.control.value?.timetable)
+                request == nil && timetables.needsPublishing(timetable, over: state.control.value)
             let attempt: JobLedger.Attempt?
             do {
                 attempt = try await job.ledger.begin(
@@ -159,6 +179,11 @@ struct JobRunner {
         } else {
             reporter.metrics.report(attempt.record, isPaused: false)
         }
+        // Only the body is cancelled, so the lock stays held until the body has ended.
+        let stop = Promise<String?>()
+        let stopObserver = Task.detached { [ledger = job.ledger, running = RunningBody.enclosing.last?.body] in
+            if let summary = await ledger.waitForStop(of: attempt), stop.resolve(summary) { running?.cancel() }
+        }
         var (failure, isCancelled): (String?, Bool) = (nil, false)
         do {
             try lease.checkHeld()
@@ -172,8 +197,16 @@ struct JobRunner {
         }
         // The application's work has ended, so it is not at fault if recording the outcome outlasts the lease.
         _ = lease.currentLoss(.ended)
+        stop.resolve(nil)
+        stopObserver.cancel()
         let now = readClock()
-        if let failure {
+        if case let summary?? = stop.current {
+            // A body that returns after its cancellation may have left work undone.
+            failure = summary
+            reporter.log(
+                .notice, "a run of a scheduled job was \(summary.sanitized)",
+                ["zookeeper.job.period": "\(period.start.timestamp)"])
+        } else if let failure {
             reporter.reportFailure(failure, of: attempt.record, isCancelled: isCancelled)
             if attempt.record.request == nil { policy.recordFailure(of: attempt.record, in: period, at: now) }
         }

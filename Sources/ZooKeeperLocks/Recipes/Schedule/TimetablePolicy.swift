@@ -1,5 +1,8 @@
 /// Decides when one instance of a job publishes its timetable, and notices other instances that have another schedule.
 struct TimetablePolicy: Sendable {
+    /// How far the timetable of a paused job may fall behind, in milliseconds.
+    private static let lagWhilePaused: Int64 = 10_000
+
     private let schedule: JobSchedule
     /// The timetable that this instance last published or found published.
     private var published: JobTimetable?
@@ -28,8 +31,15 @@ struct TimetablePolicy: Sendable {
     ///
     /// Publish it only when the current period has been attempted or skipped. An instance that starts later relies on
     /// that when it reports missed periods.
-    mutating func needsPublishing(_ timetable: JobTimetable, over stored: JobTimetable?) -> Bool {
+    mutating func needsPublishing(_ timetable: JobTimetable, over control: JobControlRecord?) -> Bool {
+        let stored = control?.timetable
         if timetable == stored { published = timetable }
+        // With short periods, an operator on a slow link could otherwise never resume the job between two writes.
+        if control?.pause != nil, published != nil, let old = stored?.next, let new = timetable.next,
+            abs(new - old) < Self.lagWhilePaused
+        {
+            return false
+        }
         return published == nil || published?.next != timetable.next
     }
 

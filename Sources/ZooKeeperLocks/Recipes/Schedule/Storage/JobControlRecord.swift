@@ -5,6 +5,14 @@ struct JobControlRecord: JobData {
         var reason: String
     }
 
+    /// When a pause began and ended, on the operators' clocks.
+    struct PauseTimes: Hashable, Sendable, Codable {
+        var start: Int64
+        var end: Int64?
+
+        func contains(_ time: Int64) -> Bool { start <= time && time < end ?? .max }
+    }
+
     struct Rejection: Hashable, Sendable, Codable {
         var request: JobRequest
         /// Why an instance has rejected the request, or `nil` if an operator has withdrawn it.
@@ -15,7 +23,9 @@ struct JobControlRecord: JobData {
 
     private var format = Self.currentFormat
     var timetable: JobTimetable?
-    var pause: Pause?
+    private(set) var pause: Pause?
+    /// Version 0.4.0 drops this field whenever it writes the znode.
+    private var pauseTimes: PauseTimes?
     /// The request that no instance has started yet.
     var request: JobRequest?
     /// The number of the latest request that has been started or rejected.
@@ -25,6 +35,20 @@ struct JobControlRecord: JobData {
 
     var numbers: [Int64?] {
         [timetable?.next, timetable?.since, request?.number, request?.scheduled, takenRequests]
+    }
+
+    /// The times of the current pause, or else of the previous one, for instances that were busy or not running then.
+    var latestPause: PauseTimes? { pauseTimes ?? pause.map { PauseTimes(start: $0.owner.entered) } }
+
+    mutating func beginPause(_ new: Pause, at now: Int64) {
+        pauseTimes = pause == nil ? PauseTimes(start: now) : latestPause
+        pause = new
+    }
+
+    mutating func endPause(at now: Int64) {
+        guard pause != nil else { return }
+        pauseTimes = latestPause.map { PauseTimes(start: $0.start, end: now) }
+        pause = nil
     }
 
     mutating func take(_ request: JobRequest) { (self.request, takenRequests) = (nil, request.number) }
@@ -37,6 +61,7 @@ struct JobControlRecord: JobData {
 
 /// A request for a run. All callers that make one before an instance starts it share the same request.
 struct JobRequest: Hashable, Sendable, Codable {
+    /// Counted from 1. It is 0 if the runner made the request itself, which was therefore never pending.
     var number: Int64
     var owner: Owner
     /// The period to run, or `nil` for the one that is current when the run starts.

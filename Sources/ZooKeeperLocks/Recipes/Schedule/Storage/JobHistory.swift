@@ -1,4 +1,4 @@
-/// The recent attempts of a job. Only the holder of the job's lock writes them.
+/// The recent attempts of a job. Only the holder of the job's lock writes them, apart from an operator's stop.
 ///
 /// They have their own znode, because version 0.3.0 would drop them from the job's record.
 struct JobHistory: JobData {
@@ -21,6 +21,8 @@ struct JobHistory: JobData {
     }
 
     var numbers: [Int64?] { attempts.flatMap(\.numbers) }
+
+    func stop(of attempt: JobRecord) -> JobRecord.Stop? { attempts.last { $0.holder == attempt.holder }?.stop }
 
     /// Returns the attempts, oldest first, including one that version 0.3.0 has written only to the job's record.
     ///

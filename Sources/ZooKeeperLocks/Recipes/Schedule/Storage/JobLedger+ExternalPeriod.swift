@@ -12,6 +12,8 @@ package struct ExternalPeriod: Hashable, Sendable {
     package enum Skip: Hashable, Sendable {
         case complete
         case paused(JobStatus.Pause)
+        /// An operator has stopped a run of this period. The text says who and why, if that is still known.
+        case stopped(String?)
         /// The period is not complete, but the period with this start has already been attempted.
         case overtaken(by: Int64, warning: String?)
     }
@@ -19,6 +21,8 @@ package struct ExternalPeriod: Hashable, Sendable {
     package let times: Range<Int64>
     /// The description of the schedule.
     package let schedule: String
+    /// The user who has named this period, which makes the run a requested one.
+    package var requester: String?
 
     package init(_ times: Range<Int64>, schedule: String) { (self.times, self.schedule) = (times, schedule) }
 
@@ -37,6 +41,10 @@ package struct ExternalPeriod: Hashable, Sendable {
         let record = state.record.value
         if successes.contains(where: times.contains) || record?.lastSuccess.map(times.contains) == true {
             return .complete
+        }
+        guard requester == nil else { return nil }
+        if let record, record.isPeriodStopped, times.contains(record.scheduled) {
+            return .stopped(record.stop?.summary)
         }
         if let pause = state.control.value?.pause { return .paused(JobStatus.Pause(pause)) }
         guard let record, record.scheduled >= times.upperBound else { return nil }
@@ -64,13 +72,20 @@ extension JobLedger {
             let state = try await read(holding: lease)
             if let skip = period.skip(in: state) { return .skipped(skip) }
             let (now, end) = (Date().milliseconds, period.times.upperBound)
-            // Keep the timetable of an application that is still running the job.
-            let isTaken = state.control.value?.timetable.map { !$0.isExternal && $0.next ?? 0 > now } ?? false
-            let timetable = isTaken ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
-            let start = max(period.times.lowerBound, state.record.value?.scheduled ?? .min)
+            let recorded = state.record.value?.scheduled ?? .min
+            let start = period.times.contains(recorded) ? recorded : period.times.lowerBound
+            let request = period.requester.map {
+                let owner = Owner.current(label: $0.isEmpty ? nil : $0.prefix(scalars: 256))
+                return JobRequest(number: 0, owner: owner, scheduled: start, isDetached: true)
+            }
+            // Keep the timetable of an application that is still running the job, and that of a later period.
+            let isTaken = state.control.value?.timetable.map {
+                !$0.isExternal && $0.next ?? 0 > now || request != nil && $0.next ?? 0 > end
+            }
+            let timetable = isTaken == true ? nil : JobTimetable(schedule: period.schedule, next: end, isExternal: true)
             let attempt = try await begin(
-                JobPeriod(start: start, end: end), timetable: timetable, in: state, at: now, checksClock: true,
-                holding: lease)
+                JobPeriod(start: start, end: end), request: request, timetable: timetable, in: state, at: now,
+                checksClock: true, holding: lease)
             if let attempt { return .began(attempt) }
         }
     }

@@ -72,9 +72,9 @@ package struct JobLedger: Sendable {
         let record = new.begin(
             period.start, request: request, owner: .current(label: label), holder: String(lease.node.name), at: now)
         var transaction = Transaction()
-        add(&new.history, replacing: old.history, to: &transaction)
-        add(&new.record, replacing: old.record, to: &transaction)
-        add(&new.control, replacing: old.control, to: &transaction)
+        store.add(&new.history, replacing: old.history, to: &transaction)
+        store.add(&new.record, replacing: old.record, to: &transaction)
+        store.add(&new.control, replacing: old.control, to: &transaction)
         let isWritten = try await retry.perform(on: path) { () async throws(ZooKeeperError) in
             try await commit(transaction, writing: new.history, holding: lease)
         }
@@ -97,34 +97,52 @@ package struct JobLedger: Sendable {
         _ attempt: Attempt, failure: String?, isCancelled: Bool = false, after duration: Duration? = nil,
         holding lease: Lease
     ) async throws(LockError) {
-        var new = attempt.state
-        new.finish(
-            attempt.record.finished(after: duration ?? .now - attempt.start, failure: failure, isCancelled: isCancelled)
-        )
-        var transaction = Transaction()
-        add(&new.history, replacing: attempt.state.history, to: &transaction)
-        add(&new.record, replacing: attempt.state.record, to: &transaction)
-
+        let duration = duration ?? .now - attempt.start
         let deadline = ContinuousClock.now + (lease.contender.session?.timeout ?? .zero) * 2
         let outcome = Promise<LockError?>()
         let enclosingLoss = EnclosingLoss.ofCurrentTask(ignoring: lease)?.observe { outcome.resolve(nil) }
         defer { enclosingLoss?.end() }
         let defersRelease = enclosingLoss != nil && lease.deferRelease()
-        Task.detached { [transaction, new] in
-            var failure: LockError?
+        Task.detached {
+            var writeError: LockError?
             do throws(LockError) {
+                var state = attempt.state
                 let isWritten = try await RetryDeadline.until(deadline).perform(on: path) {
                     () async throws(ZooKeeperError) in
-                    try await commit(transaction, writing: new.history, holding: lease)
+                    try await updateLatestAttempt(in: &state, holding: lease) {
+                        $0.finished(after: duration, failure: failure, isCancelled: isCancelled)
+                    }
                 }
-                if !isWritten { failure = .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken) }
+                if !isWritten {
+                    writeError = .lost(path, lease.currentLoss() ?? .nodeDeleted, token: lease.fencingToken)
+                }
             } catch {
-                failure = error
+                writeError = error
             }
             if defersRelease { lease.allowRelease() }
-            outcome.resolve(failure)
+            outcome.resolve(writeError)
         }
         if let error = await outcome.value() { throw error }
+    }
+
+    /// Writes a change to the runner's own attempt. If an operator has stopped the attempt, `state` is read again.
+    ///
+    /// - Returns: `false` if the lock has been lost, or the znodes have changed in any other way.
+    private func updateLatestAttempt(in state: inout JobState, holding lease: Lease, _ change: (JobRecord) -> JobRecord)
+        async throws(ZooKeeperError) -> Bool
+    {
+        while let attempt = state.attempts.last {
+            var (new, transaction) = (state, Transaction())
+            new.update(change(attempt))
+            store.add(&new.history, replacing: state.history, to: &transaction)
+            store.add(&new.record, replacing: state.record, to: &transaction)
+            if try await commit(transaction, writing: new.history, holding: lease) { return true }
+            guard attempt.stop == nil else { break }
+            let current = try await store.readState()
+            guard let latest = current.attempts.last, latest.holder == attempt.holder, latest.stop != nil else { break }
+            state = current
+        }
+        return false
     }
 
     /// Creates an empty znode. If another client has written it meanwhile, the next transaction fails on its version.
@@ -148,15 +166,6 @@ package struct JobLedger: Sendable {
         }
         record.version = stat.version
         return stat.mtime
-    }
-
-    /// Adds an operation that writes `new`, or only checks the znode's version if the value is the same.
-    private func add<Value>(_ new: inout Stored<Value>, replacing old: Stored<Value>, to transaction: inout Transaction)
-    {
-        let node = store.node(of: Value.self)
-        guard let value = new.value, value != old.value else { return transaction.check(node, version: old.version) }
-        transaction.set(node, data: value.data, version: old.version)
-        new.version = old.version.map { $0 &+ 1 }
     }
 
     /// Commits a transaction that writes `history`. It is safe to repeat this call after a lost response.

@@ -9,7 +9,17 @@ import ZooKeeper
 struct JobRecord: JobData {
     enum Outcome: String, Codable { case running, succeeded, failed }
 
+    struct Stop: Hashable, Sendable, Codable {
+        var owner: Owner
+        var reason: String
+
+        var summary: String { "stopped by \(owner)" + (reason.isEmpty ? "" : ": \(reason)") }
+    }
+
     static let nodeName = "schedule"
+    /// The value of `counted` that marks a period as stopped. Version 0.4.0 drops `stop` when it rewrites a record, but
+    /// keeps this count, and concludes from it that no attempts are left.
+    private static let stoppedCount = 1_000_000_000
 
     private var format = Self.currentFormat
     var scheduled: Int64
@@ -24,10 +34,13 @@ struct JobRecord: JobData {
     var lastSuccess: Int64?
     /// How many of the period's attempts count towards the limit. Cancelled and requested ones do not.
     var counted: Int?
-    /// Whether the attempt failed because its instance was stopping.
+    /// Whether the attempt failed because its instance was stopping, or an operator stopped it.
     var isCancelled: Bool?
     /// The request that started the attempt, or `nil` if the schedule did.
     var request: JobRequest?
+    /// Whether the runner watches for a stop. Up to 0.4.0, a runner cannot record its outcome if its record has changed.
+    var acceptsStop: Bool?
+    private(set) var stop: Stop?
 
     init(scheduled: Int64, attempt: Int, owner: Owner, holder: String, started: Int64) {
         (self.scheduled, self.attempt, self.owner) = (scheduled, attempt, owner)
@@ -41,9 +54,15 @@ struct JobRecord: JobData {
     /// Whether the runner had version 0.3.0, which knows nothing about pauses, requests and timetables.
     var isFromOlderVersion: Bool { counted == nil }
 
+    /// Whether an operator has stopped an attempt of this period, which then runs again only on request.
+    var isPeriodStopped: Bool { countedAttempts >= Self.stoppedCount }
+
+    /// Returns whether `period` has neither succeeded nor been followed by a later one.
+    func isOpen(_ period: Int64) -> Bool { period > scheduled || period == scheduled && outcome != .succeeded }
+
     /// Returns whether another attempt may start for the period.
     func allowsAttempt(for period: Int64, maximumAttempts: Int) -> Bool {
-        period > scheduled || period == scheduled && outcome != .succeeded && countedAttempts < maximumAttempts
+        period > scheduled || isOpen(period) && !isPeriodStopped && countedAttempts < maximumAttempts
     }
 
     /// Returns a warning if the recorded period is more than one period ahead of `period`, which ordinary clock skew
@@ -55,11 +74,22 @@ struct JobRecord: JobData {
             + "'\(Self.nodeName)' under the job's path to run it sooner"
     }
 
+    /// Returns the record of this attempt after an operator has stopped it. It is running until its body has ended.
+    func stopped(_ stop: Stop) -> JobRecord {
+        var record = self
+        (record.stop, record.counted, record.isCancelled) = (stop, Self.stoppedCount, true)
+        record.failure = stop.summary.prefix(scalars: 1024)
+        return record
+    }
+
     /// Returns the record of this attempt after its body has ended.
     func finished(after duration: Duration, failure: String?, isCancelled: Bool) -> JobRecord {
         var record = self
         record.duration = duration.milliseconds
         record.outcome = failure == nil ? .succeeded : .failed
+        if stop != nil, failure != nil { return record }
+        // A stop that arrives after the body has succeeded has no effect.
+        (record.stop, record.isCancelled) = (nil, nil)
         record.failure = failure?.prefix(scalars: 1024)
         if failure == nil { record.lastSuccess = max(lastSuccess ?? scheduled, scheduled) }
         if isCancelled, request == nil { (record.isCancelled, record.counted) = (true, countedAttempts - 1) }

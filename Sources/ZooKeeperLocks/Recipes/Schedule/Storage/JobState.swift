@@ -22,8 +22,9 @@ struct JobState: Sendable {
         attempt.lastSuccess = previous?.lastSuccess
         attempt.counted = (samePeriod?.countedAttempts ?? 0) + (request == nil ? 1 : 0)
         attempt.request = request
+        attempt.acceptsStop = true
         if let request {
-            control.value?.take(request)
+            if request == control.value?.request { control.value?.take(request) }
         } else {
             record.value = attempt
         }
@@ -31,11 +32,11 @@ struct JobState: Sendable {
         return attempt
     }
 
-    /// Replaces the latest attempt with its finished form.
-    mutating func finish(_ attempt: JobRecord) {
+    /// Replaces the latest attempt with its stopped or finished form.
+    mutating func update(_ attempt: JobRecord) {
         let earlier = attempts.dropLast()
-        let isOpen = record.value?.allowsAttempt(for: attempt.scheduled, maximumAttempts: .max) ?? true
-        if attempt.request == nil || attempt.outcome == .succeeded && isOpen {
+        let endsPeriod = attempt.outcome == .succeeded || attempt.stop != nil
+        if attempt.request == nil || endsPeriod && record.value?.isOpen(attempt.scheduled) ?? true {
             record.value = attempt
         } else {
             record.value?.lastSuccess = attempt.lastSuccess

@@ -61,6 +61,25 @@ struct JobStore: Sendable {
         }
     }
 
+    /// Adds an operation that writes `new`, or only checks the znode's version if the value is the same.
+    func add<Value>(_ new: inout Stored<Value>, replacing old: Stored<Value>, to transaction: inout Transaction) {
+        let node = node(of: Value.self)
+        guard let value = new.value, value != old.value else { return transaction.check(node, version: old.version) }
+        transaction.set(node, data: value.data, version: old.version)
+        new.version = old.version.map { $0 &+ 1 }
+    }
+
+    /// Commits a transaction, and returns `false` if another client has changed or deleted one of its znodes.
+    func commitUnlessChanged(_ transaction: Transaction) async throws(ZooKeeperError) -> Bool {
+        do throws(ZooKeeperError) {
+            _ = try await client.commit(transaction)
+            return true
+        } catch {
+            guard error.code == .badVersion || error.code == .noNode else { throw error }
+            return false
+        }
+    }
+
     /// Creates one of the job's znodes, and returns `false` if it already exists.
     ///
     /// The znode gets the ACL of the job's record, so that an operator or a cron line that is the first to need it

@@ -1,0 +1,75 @@
+public import ZooKeeper
+
+extension JobControl {
+    /// Cancels the run in progress, on whichever instance has it, and waits for it to end.
+    ///
+    /// The stop is stored first, so the run's period is not retried even if its instance crashes. Later periods and
+    /// requested runs still start. The instance holds the job's lock until the body has ended. Cancelling the calling
+    /// task does not undo a stored stop. See <doc:OperatingJobs#Rolling-updates> for instances of earlier versions.
+    ///
+    /// - Parameters:
+    ///   - reason: Why the run is stopped, in at most 1,024 bytes. If it was already stopped, the first reason is kept.
+    ///   - user: Who stops the run, in at most 256 bytes. The default is the user who runs this process.
+    ///   - timeout: How long to wait for the run to end.
+    /// - Returns: The run, or `nil` if none was in progress. Its outcome is `running` if it has not ended in time, and
+    ///   `succeeded` if the body returned before its instance received the stop.
+    /// - Throws: `ZooKeeperError` with the code `noNode` if there is no job at ``path``, `invalidArgument` if the run's
+    ///   instance has version 0.4.0 or earlier, or `dataTooLarge`. After a connection error, the stop may be stored.
+    @discardableResult
+    public func stop(reason: String, by user: String? = nil, timeout: Duration = .seconds(30))
+        async throws(ZooKeeperError) -> JobRun?
+    {
+        try check(reason, named: "reason", limit: 1024, operation: "stop")
+        let stop = JobRecord.Stop(owner: try owner(user, operation: "stop"), reason: reason)
+        guard let attempt = try await submit(stop) else { return nil }
+        let (holder, deadline) = (try path.appending(attempt.holder), ContinuousClock.now + timeout.bounded)
+        var run = JobRun(attempt, isHeld: true)
+        while run.outcome == .running, ContinuousClock.now < deadline {
+            var change: Watch?
+            try await repeating("stop") { () async throws(ZooKeeperError) in
+                let (stat, watch) = try await client.existsAndWatch(holder)
+                let latest = try await store.readState().attempts.last { $0.holder == attempt.holder }
+                (run, change) = (JobRun(latest ?? attempt, isHeld: stat != nil), watch)
+                return true
+            }
+            if run.outcome == .running, let change { await Self.wait(forAnyOf: [change], until: deadline) }
+        }
+        return run
+    }
+
+    /// Stores the stop in the running attempt, and returns that attempt.
+    private func submit(_ stop: JobRecord.Stop) async throws(ZooKeeperError) -> JobRecord? {
+        var stopped: JobRecord?
+        try await repeating("stop") { () async throws(ZooKeeperError) in
+            try await client.sync(path)
+            let (state, runs) = try await store.readRuns()
+            guard state.exists else { throw missingJob("stop") }
+            // The response may have been lost, or another operator may have been faster.
+            if let stored = state.attempts.last(where: { $0.holder == stopped?.holder && $0.stop != nil }) {
+                stopped = stored
+                return true
+            }
+            // After a conflict, stop a retry of the same period, but not the run of another period.
+            guard let attempt = state.attempts.last, runs.first?.outcome == .running,
+                attempt.scheduled == (stopped ?? attempt).scheduled
+            else {
+                stopped = nil
+                return true
+            }
+            guard attempt.acceptsStop == true else {
+                throw error(
+                    .invalidArgument, "stop",
+                    "the run on \(attempt.owner) cannot be stopped, because that process has version 0.4.0 or earlier; "
+                        + "pause the job, and then break its lock")
+            }
+            let changed = attempt.stopped(attempt.stop ?? stop)
+            stopped = changed
+            var (new, transaction) = (state, Transaction())
+            new.update(changed)
+            store.add(&new.history, replacing: state.history, to: &transaction)
+            store.add(&new.record, replacing: state.record, to: &transaction)
+            return try await store.commitUnlessChanged(transaction)
+        }
+        return stopped
+    }
+}
