@@ -30,10 +30,13 @@ struct BreakCommand: AsyncParsableCommand {
         transform: Duration.init(argument:))
     var grace = Duration.zero
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
-    func validate() throws {
+    mutating func validate() throws {
+        path = try key.resolve(path)
         guard token.rawValue != 0 else {
             throw ValidationError(
                 "token 0 is a placeholder for any contender that you have no permission to read: "

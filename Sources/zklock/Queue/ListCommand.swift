@@ -38,8 +38,12 @@ struct ListCommand: AsyncParsableCommand {
     @Flag(name: .customLong("jobs"), help: "List only the scheduled jobs at or under the path, with their last runs.")
     var onlyJobs = false
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "A lock path, or a path to search for locks (default: /).", transform: ConnectionOptions.path)
     var path: NodePath = .root
+
+    mutating func validate() throws { path = try key.resolve(path) }
 
     func run() async throws {
         var (queue, search, jobs) = try await ZooKeeperClient.with(try connection.configuration()) {

@@ -37,10 +37,13 @@ struct RevokeCommand: AsyncParsableCommand {
         transform: Duration.init(argument:))
     var wait = Duration.zero
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
     mutating func validate() throws {
+        path = try key.resolve(path)
         guard reason?.utf8.count ?? 0 <= RevocationRequest.maximumReasonLength else {
             throw ValidationError("--reason must be at most \(RevocationRequest.maximumReasonLength) bytes long")
         }
@@ -57,7 +60,12 @@ struct RevokeCommand: AsyncParsableCommand {
     private func revoke(_ client: ZooKeeperClient) async throws -> (String, ExitStatus?) {
         let lock = try DistributedLock(path, client: client)
         let target = try await lock.revoke(token: token, reason: reason)
-        guard let target else { return ("\(path): the lock is free, or has just been released", nil) }
+        guard let target else {
+            if let queue = try? await client.queue(of: path), await HeldKeys.report(under: queue, client) {
+                return ("\(path): nothing was revoked", nil)
+            }
+            return ("\(path): the lock is free, or has just been released", nil)
+        }
         let contender = "\(QueueText.describe(target)), token \(target.fencingToken),"
         guard wait > .zero else { return ("\(path): \(contender) was asked to release the lock", nil) }
         return await client.waitUntilDeleted(target, within: wait)

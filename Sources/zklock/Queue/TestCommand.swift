@@ -23,11 +23,19 @@ struct TestCommand: AsyncParsableCommand {
     @Flag(help: "Test whether a reader would have to wait. Readers do not wait for each other.")
     var shared = false
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
+    mutating func validate() throws { path = try key.resolve(path) }
+
     func run() async throws {
-        let queue = try await ZooKeeperClient.with(try connection.configuration()) { try await $0.queue(of: path) }
+        let queue = try await ZooKeeperClient.with(try connection.configuration()) { client in
+            let queue = try await client.queue(of: path)
+            await HeldKeys.report(under: queue, client)
+            return queue
+        }
         guard queue.isHeld(forReaders: shared) else { throw ExitCode(1) }
     }
 }

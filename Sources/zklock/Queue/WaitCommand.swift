@@ -35,8 +35,12 @@ struct WaitCommand: AsyncParsableCommand {
     @Flag(help: "Wait until a reader would not have to wait. Readers do not wait for each other.")
     var shared = false
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
+
+    mutating func validate() throws { path = try key.resolve(path) }
 
     func run() async throws {
         // The timeout covers everything, including the connection.
@@ -49,6 +53,7 @@ struct WaitCommand: AsyncParsableCommand {
         let (isFree, holder) = try await ZooKeeperClient.with(configuration) { client in
             guard timeout == .zero else { return try await follow(client, until: deadline) }
             let queue = try await client.queue(of: path)
+            await HeldKeys.report(under: queue, client)
             return (!queue.isHeld(forReaders: shared), queue.holder)
         }
         if isFree { return }
@@ -64,6 +69,7 @@ struct WaitCommand: AsyncParsableCommand {
         let last = Locked<QueueEntry?>(nil)
         let waiting = Task { [path, shared] in
             for try await queue in client.queueChanges(of: path) {
+                await HeldKeys.report(under: queue, client)
                 guard queue.isHeld(forReaders: shared) else { return true }
                 last.withLock { $0 = queue.holder }
             }

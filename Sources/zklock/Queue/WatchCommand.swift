@@ -22,6 +22,8 @@ struct WatchCommand: AsyncParsableCommand {
     @Flag(help: "Print the whole queue as one line of JSON after each change.")
     var json = false
 
+    @OptionGroup var key: KeyOption
+
     @Argument(help: "The lock path.", transform: ConnectionOptions.path)
     var path: NodePath
 
@@ -33,6 +35,8 @@ struct WatchCommand: AsyncParsableCommand {
         /// The reader has closed standard output.
         case outputClosed
     }
+
+    mutating func validate() throws { path = try key.resolve(path) }
 
     func run() async throws {
         let (events, continuation) = AsyncStream.makeStream(of: Event.self)
@@ -59,7 +63,12 @@ struct WatchCommand: AsyncParsableCommand {
     ) -> [Task<Void, Never>] {
         let queues = Task { [path] in
             do {
-                for try await queue in client.queueChanges(of: path) { continuation.yield(.queue(queue)) }
+                // The redrawn table has its own hint.
+                var hasReportedKeys = ticks
+                for try await queue in client.queueChanges(of: path) {
+                    continuation.yield(.queue(queue))
+                    if !hasReportedKeys { hasReportedKeys = await HeldKeys.report(under: queue, client) }
+                }
             } catch {
                 continuation.yield(.failed(error))
             }

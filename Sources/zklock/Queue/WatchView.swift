@@ -63,7 +63,8 @@ struct WatchView {
         let note = disconnectedAt.map {
             ": no connection for \(Duration.seconds(max(0, (now - $0) / 1000)).brief); this is the last known queue"
         }
-        let rows = QueueText.table(queue, now: disconnectedAt ?? now).split(separator: "\n").prefix(
+        let hint = HeldKeys.candidates(in: queue).isEmpty ? "" : "these may be held keys: \(HeldKeys.advice)"
+        let rows = (QueueText.table(queue, now: disconnectedAt ?? now) + hint).split(separator: "\n").prefix(
             max(1, size.rows - 3))
         return "\u{1b}[H"
             + (["\(path)\(note ?? "")".sanitized, ""] + rows.map(String.init))

@@ -54,6 +54,7 @@ struct RunCommand: ParsableCommand {
               zklock run --timeout 5m --label "deploy $USER" /locks/deploy -- make deploy
               zklock run --once-per day --time-zone Europe/Berlin --max-hold 2h /jobs/report -- ./report.sh
               zklock run --also /locks/cache /locks/database -- ./migrate.sh
+              zklock run --key user:42 /orders -- ./refund.sh
               zklock run --shared /locks/data -- ./read.sh
               zklock run --permits 3 /locks/encoders -- ./encode.sh
             """)
@@ -139,6 +140,7 @@ struct RunCommand: ParsableCommand {
             valueName: "number"))
     var replacing: Int?
 
+    @OptionGroup var key: KeyOption
     @OptionGroup var options: CommandOptions
 
     /// The limits for `--also`, which keep the list of znodes within one message to the guardian.
@@ -152,6 +154,10 @@ struct RunCommand: ParsableCommand {
             throw ValidationError("--conflict-exit-code must be from 0 to 255, but is \(conflictExitCode)")
         }
         guard !(shared && permits != nil) else { throw ValidationError("use either --shared or --permits, not both") }
+        // Both would store data that prevents the deletion of the key's path.
+        guard key.key == nil || permits == nil && oncePer == nil else {
+            throw ValidationError("--key cannot be combined with \(permits == nil ? "--once-per" : "--permits")")
+        }
         if let permits {
             guard (1...99_999_999).contains(permits) else {
                 throw ValidationError("--permits must be from 1 to 99999999, but is \(permits)")
@@ -174,6 +180,7 @@ struct RunCommand: ParsableCommand {
         try validatePeriod()
         try validateOtherLocks()
         try options.validate(with: connection)
+        options.path = try key.resolve(options.path)
     }
 
     private func validateTimes() throws {

@@ -84,7 +84,7 @@ struct KerberosSource: Sendable {
         return credential
     }
 
-    /// Returns `default_client_keytab_name` or its built-in default, unless that is a missing file. The name is often a
+    /// Returns `default_client_keytab_name` or its built-in default, unless that file is unreadable. The name is often a
     /// pattern for all users of a machine, most of whom have no keytab and run `kinit`.
     private static func configuredKeytab(_ library: GSSAPI) -> String? {
         var (context, table): (UnsafeMutableRawPointer?, UnsafeMutableRawPointer?) = (nil, nil)

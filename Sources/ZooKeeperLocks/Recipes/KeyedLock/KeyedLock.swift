@@ -52,7 +52,9 @@ public struct KeyedLock: Sendable {
     /// Returns the path of a key's queue, for use with `zklock`, inspection or another library.
     ///
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long.
-    public func path(of key: String) throws(ZooKeeperError) -> NodePath {
+    public func path(of key: String) throws(ZooKeeperError) -> NodePath { try Self.path(of: key, under: path) }
+
+    package static func path(of key: String, under path: NodePath) throws(ZooKeeperError) -> NodePath {
         guard (1...Self.maximumKeyLength).contains(key.utf8.count) else {
             throw ZooKeeperError(
                 .invalidArgument, operation: "keyed lock", path: path,

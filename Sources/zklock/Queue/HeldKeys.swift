@@ -1,0 +1,37 @@
+import ZooKeeper
+import ZooKeeperLocks
+
+/// Reports the held keys under a path that has no contenders of its own, and would otherwise just appear to be free.
+enum HeldKeys {
+    static let advice = "select one with --key, or list them with zklock ls"
+
+    /// The limits that keep this check cheap for a parent with very many keys.
+    private static let maximumChecks = 256
+    private static let timeout = Duration.seconds(2)
+
+    /// Returns the names of the children that could be keys.
+    static func candidates(in queue: QueueSnapshot) -> [String] {
+        queue.entries.isEmpty ? queue.others.filter { !QueueSnapshot.jobNodeNames.contains($0) } : []
+    }
+
+    /// Prints a message to standard error if keys are held, or may be.
+    ///
+    /// - Returns: Whether it printed a message.
+    @discardableResult static func report(under queue: QueueSnapshot, _ client: ZooKeeperClient) async -> Bool {
+        let names = candidates(in: queue)
+        guard !names.isEmpty else { return false }
+        let paths = names.prefix(maximumChecks).compactMap { try? queue.path.appending($0) }
+        let search = Task { await client.heldLocks(among: paths) }
+        let timer = TimerThread.shared.schedule(at: ContinuousClock.now + timeout) { search.cancel() }
+        let held = await search.value
+        TimerThread.shared.cancel(timer)
+        var parts = held.prefix(5).map { "'\(KeyedLock.key(of: $0) ?? String($0.name))'" }
+        if held.count > parts.count { parts.append("\(held.count - parts.count) more") }
+        if names.count > maximumChecks { parts.append("\(names.count - maximumChecks) not checked") }
+        guard !parts.isEmpty else { return false }
+        Zklock.printMessage(
+            "\(queue.path) itself has no holder, but keys or locks under it \(held.isEmpty ? "may be" : "are") held "
+                + "(\(parts.joined(separator: ", "))): \(advice)")
+        return true
+    }
+}

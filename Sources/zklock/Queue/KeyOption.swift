@@ -1,0 +1,24 @@
+import ArgumentParser
+import ZooKeeper
+import ZooKeeperLocks
+
+/// The option that selects one key of a keyed lock.
+struct KeyOption: ParsableArguments {
+    @Option(help: .init("Use this key of the keyed lock at the path, as an application does.", valueName: "text"))
+    var key: String?
+
+    /// Returns the path of the key's queue, or `path` itself if there is no key.
+    func resolve(_ path: NodePath) throws -> NodePath {
+        guard let key else { return path }
+        guard path != .root else { throw ValidationError("--key needs the path of the keyed lock, such as /orders") }
+        // Invalid bytes have been replaced, which would make different keys share a lock.
+        guard !key.unicodeScalars.contains("\u{FFFD}") else {
+            throw ValidationError("--key must be valid UTF-8, without the replacement character")
+        }
+        do {
+            return try KeyedLock.path(of: key, under: path)
+        } catch {
+            throw ValidationError("--key: \(error.detail)")
+        }
+    }
+}
