@@ -116,7 +116,9 @@ import Testing
     func callWithAQuarterLeftIsPassedOnlyJustAfterAnExpiry(seconds: Double, order: [Int]) {
         var harness = Harness()
         harness.request(0, bytes: 15_000)
-        for (call, timeout) in [(1, 8), (2, 10), (3, 20)] { harness.request(call, bytes: 100, timeout: .seconds(timeout)) }
+        for (call, timeout) in [(1, 8), (2, 10), (3, 20)] {
+            harness.request(call, bytes: 100, timeout: .seconds(timeout))
+        }
         harness.settle(0)
         harness.conditions.now = .origin + .seconds(8)
         harness.remove(1)
