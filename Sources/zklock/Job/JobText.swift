@@ -32,8 +32,9 @@ enum JobText {
             ["Job:", path.string], ["Schedule:", schedule ?? "unknown, because only version 0.3.0 has run the job"],
             ["State:", status.pause.map(describe) ?? "active"],
             [status.isExternal ? "Next period:" : "Next run:", nextRun(status, now: now)],
-            ["Last success:", status.runs.first?.lastSuccess.map(timestamp) ?? "never"],
         ]
+        rows += LaterRuns.rows(status, now: now)
+        rows.append(["Last success:", status.runs.first?.lastSuccess.map(timestamp) ?? "never"])
         if let request = status.request {
             let period = request.scheduledTime.map { " for \(timestamp($0))" } ?? ""
             rows.append(["Request:", "pending\(period), from \(request.owner) at \(request.owner.entered.timestamp)"])

@@ -93,7 +93,7 @@ struct CommandOptions: ParsableArguments {
         let sessionTimeout = max(ConnectionOptions.defaultSessionTimeout, killAfter * 6)
         let reporter = StatusReporter(quiet ? .silent : verbose ? .verbose : .normal)
         var configuration = try connection.configuration(
-            sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose)
+            sessionTimeout: min(sessionTimeout, .seconds(600)), isVerbose: verbose, isQuiet: quiet)
         // Require this much lease time at the grant. With less, the command would be stopped as soon as it started.
         let timeout = configuration.sessionTimeout
         configuration.minimumLeaseForHolder =

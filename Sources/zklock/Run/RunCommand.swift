@@ -95,13 +95,13 @@ struct RunCommand: ParsableCommand {
 
     @Option(
         help: .init(
-            "Skip the command if it has already succeeded in the current day, week, month or period of this duration.",
+            "Skip the command if it has succeeded in this period: day, week, month, a duration or a cron expression.",
             valueName: "period"),
         completion: .list(["day", "week", "month"]), transform: RunInterval.init(argument:))
     var oncePer: RunInterval?
 
     @Option(
-        help: .init("The time zone for --once-per day, week or month (default: this machine's).", valueName: "name"),
+        help: .init("The time zone for the periods of --once-per (default: this machine's).", valueName: "name"),
         transform: SystemTimeZone.validated)
     var timeZone: String?
 
@@ -214,7 +214,8 @@ struct RunCommand: ParsableCommand {
             }
             guard timeZone == nil else {
                 throw ValidationError(
-                    "a duration is counted in UTC: with --time-zone, use --once-per day, week or month")
+                    "a duration is counted in UTC: with --time-zone, use --once-per day, week, month or a cron expression"
+                )
             }
         }
         guard !shared, permits == nil else {
@@ -242,6 +243,7 @@ struct RunCommand: ParsableCommand {
     }
 
     func run() throws {
+        if let warning = oncePer?.warning(in: timeZone) { Zklock.printMessage("warning: \(warning)") }
         var plan = try options.plan(connection)
         plan.timeout = onlyIfAvailable ? .zero : timeout
         plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
