@@ -94,7 +94,12 @@ extension ConnectString {
         let items = chroot.string.split { $0 == "," || $0 == " " }
         let hosts = items.map { $0.prefix { $0 != "/" } }
         let paths = items.map { $0.drop { $0 != "/" }.split(separator: "/").map { "/\($0)" }.joined() }
-        let others = hosts.compactMap { try? Self.server($0).get() }
+        let others = zip(hosts, paths).compactMap { host, path in
+            // Other clients allow a server without a port.
+            try? Self.server(
+                !host.isEmpty && !host.contains(":") && path == paths.first && path != "" ? host + ":2181" : host
+            ).get()
+        }
         guard !others.isEmpty, chroot.string.contains(",") || paths.first == paths.last else { return nil }
         let intended = (servers + others).map(\.description).joined(separator: ",") + (paths.first { $0 != "" } ?? "")
         return "everything from the first '/' of the server list is the chroot, here '\(chroot)'. Write the chroot "

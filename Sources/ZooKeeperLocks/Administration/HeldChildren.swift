@@ -1,17 +1,17 @@
 package import ZooKeeper
 
 extension ZooKeeperClient {
-    /// Returns those of `paths` that have a contender, with one request for each. Unreadable paths are left out.
-    package func heldLocks(among paths: [NodePath]) async -> [NodePath] {
-        await withTaskGroup(of: NodePath?.self) { group in
+    /// Returns whether each path has a contender, with one request for each. Paths that cannot be read are left out.
+    package func occupancy(of paths: [NodePath]) async -> [NodePath: Bool] {
+        await withTaskGroup(of: [NodePath: Bool].self) { group in
             for path in paths {
                 group.addTask {
-                    (try? await self.children(path))?.contains { ContenderName($0) != nil } == true ? path : nil
+                    (try? await [path: !QueueNames(self.childrenIfExists(path) ?? []).contenders.isEmpty]) ?? [:]
                 }
             }
-            var held: [NodePath] = []
-            for await case let path? in group { held.append(path) }
-            return held.sorted { $0.string < $1.string }
+            var result: [NodePath: Bool] = [:]
+            for await part in group { result.merge(part) { $1 } }
+            return result
         }
     }
 }

@@ -53,7 +53,8 @@ struct JobRunCommand: CleansUp {
         let midnight = text.prefix(10) + "T00:00:00Z"
         let isDay = (try? Date(String(midnight), strategy: .iso8601))?.milliseconds.timestamp == String(midnight)
         guard isDay, let date = try? Date(text, strategy: .iso8601) else {
-            throw ValidationError("use a time such as 2027-01-31T02:00:00Z or 2027-01-31T03:00:00+01:00")
+            throw ValidationError(
+                "use an existing date and time, such as 2027-01-31T02:00:00Z or 2027-01-31T03:00:00+01:00")
         }
         return date
     }

@@ -9,7 +9,8 @@ struct JobStopCommand: AsyncParsableCommand {
         abstract: "Stop the run in progress, and do not retry its period.",
         discussion: """
             An application cancels the job's body. `zklock run --once-per` stops its command as for a lost lock, and \
-            exits with 123. Later periods still run, unless you also pause the job. A run on version 0.4.0 or earlier \
+            exits with 123. Later periods and a pending request still run, unless you first pause the job and \
+            withdraw the request. A run on version 0.4.0 or earlier \
             cannot be stopped.
 
             Exit status: 0 if the run has ended or none was in progress; 124 if it has not ended in time; 125 if it \

@@ -5,9 +5,8 @@ import ZooKeeperLocks
 enum HeldKeys {
     static let advice = "select one with --key, or list them with zklock ls"
 
-    /// The limits that keep this check cheap for a parent with very many keys.
+    /// Keeps this check cheap for a parent with very many keys.
     private static let maximumChecks = 256
-    private static let timeout = Duration.seconds(2)
 
     /// Returns the names of the children that could be keys.
     static func candidates(in queue: QueueSnapshot) -> [String] {
@@ -21,13 +20,11 @@ enum HeldKeys {
         let names = candidates(in: queue)
         guard !names.isEmpty else { return false }
         let paths = names.prefix(maximumChecks).compactMap { try? queue.path.appending($0) }
-        let search = Task { await client.heldLocks(among: paths) }
-        let timer = TimerThread.shared.schedule(at: ContinuousClock.now + timeout) { search.cancel() }
-        let held = await search.value
-        TimerThread.shared.cancel(timer)
+        let checked = await client.occupancy(of: paths)
+        let held = checked.filter(\.value).keys.sorted { $0.string < $1.string }
         var parts = held.prefix(5).map { "'\(KeyedLock.key(of: $0) ?? String($0.name))'" }
         if held.count > parts.count { parts.append("\(held.count - parts.count) more") }
-        if names.count > maximumChecks { parts.append("\(names.count - maximumChecks) not checked") }
+        if names.count > checked.count { parts.append("\(names.count - checked.count) not checked") }
         guard !parts.isEmpty else { return false }
         Zklock.printMessage(
             "\(queue.path) itself has no holder, but keys or locks under it \(held.isEmpty ? "may be" : "are") held "

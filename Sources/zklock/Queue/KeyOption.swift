@@ -5,11 +5,15 @@ import ZooKeeperLocks
 /// The option that selects one key of a keyed lock.
 struct KeyOption: ParsableArguments {
     @Option(help: .init("Use this key of the keyed lock at the path, as an application does.", valueName: "text"))
-    var key: String?
+    var key: [String] = []
 
     /// Returns the path of the key's queue, or `path` itself if there is no key.
     func resolve(_ path: NodePath) throws -> NodePath {
-        guard let key else { return path }
+        // Using only the last one would leave the others unlocked.
+        guard key.count <= 1 else {
+            throw ValidationError("--key accepts one key: for more, pass their escaped paths to run --also")
+        }
+        guard let key = key.first else { return path }
         guard path != .root else { throw ValidationError("--key needs the path of the keyed lock, such as /orders") }
         // Invalid bytes have been replaced, which would make different keys share a lock.
         guard !key.unicodeScalars.contains("\u{FFFD}") else {

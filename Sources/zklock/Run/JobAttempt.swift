@@ -47,7 +47,7 @@ extension RunPlan {
         }
     }
 
-    private func ledger(_ client: ZooKeeperClient) throws(ZooKeeperError) -> JobLedger {
+    func ledger(_ client: ZooKeeperClient) throws(ZooKeeperError) -> JobLedger {
         try JobLedger(path, client: client, label: label, acl: acl)
     }
 }

@@ -18,10 +18,11 @@ extension LockedRun {
     /// Ends the run without starting the command.
     func skipPeriod(_ skip: ExternalPeriod.Skip) -> RunOutcome {
         if let interruption { return RunOutcome(signal: interruption) }
+        let start = plan.period?.times.lowerBound.timestamp ?? ""
         let reason: String
         switch skip {
         case .complete where plan.period?.requester != nil:
-            reporter.error("\(plan.path): that period has already succeeded, so the command was not started")
+            reporter.error("\(plan.path): the period of \(start) has already succeeded, so the command was not started")
             return .exit(plan.skipExitCode ?? 0)
         case .complete:
             // Print nothing by default, because cron emails any output.
@@ -29,12 +30,22 @@ extension LockedRun {
             return .exit(plan.skipExitCode ?? 0)
         case .paused(let pause): reason = "the job was \(JobText.describe(pause)); to end that, use zklock job resume"
         case .stopped(let summary):
-            let start = plan.period?.times.lowerBound.timestamp ?? ""
             reason = "this period's run was \(summary ?? "stopped"); to repeat it, add --period \(start)"
         case .overtaken(let start, let warning):
             reason = warning ?? "its period did not succeed, but the period of \(start.timestamp) has already begun"
         }
         reporter.error("\(plan.path): the command was not started: \(reason)")
+        return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
+    }
+
+    /// `--conflict-exit-code 0` assumes that the holder runs this period. This reports a holder that repeats another one.
+    func skipBecauseOfRepeat() async -> RunOutcome? {
+        guard plan.conflictExitCode == 0, let period = plan.period, let client, client.state == .connected,
+            let other = try? await plan.ledger(client).repeatedPeriod(otherThan: period)
+        else { return nil }
+        reporter.error(
+            "\(plan.path): the command was not started, because the period of \(other.timestamp) is being repeated; "
+                + "when that has ended, run it with --period \(period.times.lowerBound.timestamp)")
         return .exit(plan.skipExitCode ?? ExitStatus.skipped.rawValue)
     }
 
@@ -44,6 +55,9 @@ extension LockedRun {
         case .success(let attempt):
             self.attempt = attempt
             guard lease.isHeld else { return await handleGuardianReport(.notStarted) }
+            if let period = plan.period, period.requester != nil {
+                reporter.error("\(plan.path): running the period of \(period.times.lowerBound.timestamp)")
+            }
             await startCommand(lease)
             return nil
         case .failure(let error):

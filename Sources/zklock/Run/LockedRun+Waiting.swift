@@ -170,6 +170,7 @@ extension LockedRun {
             return plan.conflictExitCode == 0 ? RunOutcome(.failed) : .exit(plan.conflictExitCode)
         }
         hasTimedOut = true
+        if let outcome = await skipBecauseOfRepeat() { return outcome }
         let known = if let holder { holder } else { await self.holder(of: path) }
         return notObtained(path, ahead: ahead, holder: known)
     }

@@ -155,7 +155,7 @@ struct RunCommand: ParsableCommand {
         }
         guard !(shared && permits != nil) else { throw ValidationError("use either --shared or --permits, not both") }
         // Both would store data that prevents the deletion of the key's path.
-        guard key.key == nil || permits == nil && oncePer == nil else {
+        guard key.key.isEmpty || permits == nil && oncePer == nil else {
             throw ValidationError("--key cannot be combined with \(permits == nil ? "--once-per" : "--permits")")
         }
         if let permits {
@@ -247,7 +247,8 @@ struct RunCommand: ParsableCommand {
         var plan = try options.plan(connection)
         plan.timeout = onlyIfAvailable ? .zero : timeout
         plan.mode = shared ? .shared : permits.map { .permits($0, replacing: replacing) } ?? .exclusive
-        plan.conflictExitCode = conflictExitCode
+        // An operator who repeats a cron line by hand must learn that the command has not run.
+        if period == nil || conflictExitCode != 0 { plan.conflictExitCode = conflictExitCode }
         plan.holdFor = holdFor
         plan.maxHold = maxHold
         plan.period = oncePer?.period(containing: Int((period ?? Date()).timeIntervalSince1970), in: timeZone)

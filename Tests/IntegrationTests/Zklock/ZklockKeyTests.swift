@@ -27,12 +27,13 @@ import ZooKeeperLocks
             #expect(try await zklock.run(["break", "--token", "\(lease.fencingToken)"] + key).status == 0)
             let run = try await zklock.run(["run"] + key + ["--", "printenv", "ZKLOCK_PATH"])
             #expect(try run.output == "\(orders.path(of: "eu/42"))\n")
+            #expect(try await zklock.run(["test", "--key", "other"] + key).status == 64)
             #expect(try await zklock.run(["test", "--key", "", "/orders"]).status == 64)
             #expect(try await zklock.run(["run", "--permits", "2"] + key + ["--", "true"]).status == 64)
         }
     }
 
-    @Test(.toleratesSchedulingDelay) func parentListsOnlyHeldKeysAndKeepsItsExitStatus() async throws {
+    @Test func parentListsOnlyHeldKeysAndKeepsItsExitStatus() async throws {
         try await withHeldKey { zklock, orders, lease in
             _ = try await orders.client.create("/orders/idle")
             for (command, status) in [("test", 1), ("wait", 0), ("revoke", 0)] {

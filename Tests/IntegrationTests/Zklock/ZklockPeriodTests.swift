@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import TestSupport
 import Testing
 import ZooKeeper
@@ -25,6 +26,20 @@ import ZooKeeper
             #expect(repeated.output == "1555200000\n", "\(repeated.error)")
             let complete = try await zklock.run(Self.once + Self.command)
             #expect(complete.status == 0 && complete.output == "")
+        }
+    }
+
+    @Test(arguments: [(true, false, 122), (false, true, 124), (false, false, 0)])
+    func conflictIsSilentOnlyWithoutARepeatedPeriod(holderRepeats: Bool, otherRepeats: Bool, status: Int) async throws {
+        try await SharedServer.withRoot { configuration in
+            let (zklock, period) = (try Zklock(configuration), ["--period", "2000-01-01T00:00:00Z"])
+            let holder = Self.once + (holderRepeats ? period : [])
+            let other = Self.once + ["--try", "--conflict-exit-code", "0"] + (otherRepeats ? period : [])
+            _ = try await zklock.run(holder + ["/x", "--", "sh", "-c", "echo ready; exec sleep 600"]) { pid in
+                defer { kill(pid, SIGTERM) }
+                let ended = try await zklock.runRetryingConnection(other + Self.command)
+                #expect(ended.status == status && ended.error.isEmpty == (status == 0), "\(ended)")
+            }
         }
     }
 

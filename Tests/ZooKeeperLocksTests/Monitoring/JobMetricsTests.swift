@@ -4,6 +4,7 @@ import Foundation
 import MetricsTestKit
 import TestSupport
 import Testing
+import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
 
@@ -46,7 +47,23 @@ import ZooKeeperTestKit
                 #expect(gauges == [nil, nil, 0])
             }
         }
-        #expect(gauges == [nil, nil, nil])
+    }
+
+    @Test func gaugesOutliveACancelledInstanceUntilTheJobIsRemoved() async throws {
+        try await withMetricsFactory(metrics) {
+            try await job.ensemble.with { client in
+                let scheduled = try client.schedule(
+                    job.path.string, on: JobFixture.nightly, options: .init(clock: job.clock))
+                let instance = Task { try await scheduled.run { _, _ in } }
+                try await job.clock.advance(to: job.clock.now)
+                try await job.clock.advance(to: january(5, 3))
+                instance.cancel()
+                try await instance.value
+                #expect(gauges == [time(5), time(5), 0])
+                try await job.ensemble.with { try await $0.jobControl(job.path).remove() }
+                try await waitUntil { gauges == [nil, nil, nil] }
+            }
+        }
     }
 }
 #endif

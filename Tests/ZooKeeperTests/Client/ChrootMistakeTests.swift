@@ -7,7 +7,7 @@ import ZooKeeperTestKit
     @Test(arguments: [
         ("a:1/app,b:2/app", "a:1,b:2/app"), ("a:1/x/y, b:2/x/y,[::1]:3/x/y", "a:1,b:2,[::1]:3/x/y"),
         ("a:1,b:2/app,c:3", "a:1,b:2,c:3/app"), ("a:1/app b:2/app", "a:1,b:2/app"), ("a:1/,b:2", "a:1,b:2"),
-        ("a:1/app/,b:2/app,", "a:1,b:2/app"), ("a:1/,b:2/app", "a:1,b:2/app"),
+        ("a:1/app/,b:2/app,", "a:1,b:2/app"), ("a:1/,b:2/app", "a:1,b:2/app"), ("a:1/app,b/app", "a:1,b:2181/app"),
     ])
     func missingChrootThatListsServersIsNotCreated(wrong: String, right: String) async throws {
         let ensemble = MemoryEnsemble()

@@ -17,19 +17,57 @@ final class JobGauges: Sendable {
     private struct Job {
         var instances = 0
         var gauges: [Name: Gauge] = [:]
+        /// Set while the job has no instance in this process.
+        var removalObserver: Task<Void, Never>?
     }
+
+    /// Each observer needs a watch.
+    private static let maximumObservers = 200
 
     private let factory: any MetricsFactory
     private let jobs = Locked<[NodePath: Job]>([:])
 
     init(_ factory: any MetricsFactory) { self.factory = factory }
 
-    func addInstance(of path: NodePath) { jobs.withLock { $0[path, default: Job()].instances += 1 } }
+    func addInstance(of path: NodePath) {
+        let observer = jobs.withLock { jobs in
+            jobs[path, default: Job()].instances += 1
+            return jobs[path]?.removalObserver.take()
+        }
+        observer?.cancel()
+    }
 
-    func removeInstance(of path: NodePath, keepingGauges: Bool) {
+    /// The gauges keep their values until the job is removed, so that a job without instances becomes overdue.
+    func removeInstance(of path: NodePath, client: ZooKeeperClient) {
+        let isShuttingDown = client.isShuttingDown
         jobs.withLock { jobs in
             jobs[path]?.instances -= 1
-            guard !keepingGauges, let job = jobs[path], job.instances == 0 else { return }
+            guard jobs[path]?.instances == 0, !isShuttingDown,
+                jobs.values.count(where: { $0.removalObserver != nil }) < Self.maximumObservers
+            else { return }
+            jobs[path]?.removalObserver = Task.detached { [weak client] in
+                let node = path.appending(unchecked: JobControlRecord.nodeName)
+                while !Task.isCancelled, let (stat, watch) = await Self.watch(node, client) {
+                    if stat == nil { return self.endObservation(of: path, isRemoved: true) }
+                    _ = try? await watch.event()
+                }
+                self.endObservation(of: path, isRemoved: false)
+            }
+        }
+    }
+
+    private static func watch(_ node: NodePath, _ client: ZooKeeperClient?) async -> (Stat?, Watch)? {
+        guard let client else { return nil }
+        return try? await RetryDeadline.unlimited.perform(on: node) { () async throws(ZooKeeperError) in
+            try await client.existsAndWatch(node)
+        }
+    }
+
+    private func endObservation(of path: NodePath, isRemoved: Bool) {
+        jobs.withLock { jobs in
+            guard !Task.isCancelled, let job = jobs[path], job.instances == 0 else { return }
+            jobs[path]?.removalObserver = nil
+            guard isRemoved else { return }
             jobs[path] = nil
             // Not every backend can remove a series.
             for name in [Name.lastFailed, .paused] { job.gauges[name]?.record(0) }

@@ -34,9 +34,9 @@ struct JobMetrics: Sendable {
         #endif
     }
 
-    func removeInstance(keepingGauges: Bool) {
+    func removeInstance(of client: ZooKeeperClient) {
         #if MetricsSupport
-        gauges?.removeInstance(of: path, keepingGauges: keepingGauges)
+        gauges?.removeInstance(of: path, client: client)
         #endif
     }
 

@@ -21,6 +21,7 @@ struct JobPolicy: Sendable {
     private var activeSince: Int64?
     /// When this instance last found the job paused.
     private var lastSeenPaused: Int64 = 0
+    private var readStart: Int64?
     /// When this instance may retry the latest failed attempt.
     private var retry: (holder: String, time: Int64)?
     /// A period that needs no further attempt, even if the job's record is deleted.
@@ -38,6 +39,9 @@ struct JobPolicy: Sendable {
     init(_ schedule: JobSchedule, options: ScheduledJob.Options, startingAt now: Int64) {
         (self.schedule, self.options, activeSince) = (schedule, options, now)
     }
+
+    /// Records when the read for the next decision starts. The job may be resumed before a slow read has ended.
+    mutating func beginRead(at now: Int64) { readStart = now }
 
     /// Returns what has to be reported since the previous call.
     mutating func takeNotices() -> [JobNotice] {
@@ -62,7 +66,7 @@ struct JobPolicy: Sendable {
         hasControl = control != nil
         if let pause = control?.pause {
             if activeSince != nil { notices.append(.paused(pause)) }
-            (activeSince, lastSeenPaused) = (nil, now)
+            (activeSince, lastSeenPaused) = (nil, readStart ?? now)
         } else if activeSince == nil {
             if hasControl { notices.append(.resumed) }
             activeSince = pauseTimes?.end ?? now
@@ -147,6 +151,7 @@ struct JobPolicy: Sendable {
         guard correction != 0 else { return }
         activeSince? += correction
         lastSeenPaused += correction
+        readStart? += correction
         retry?.time += correction
         (finishedPeriod, wrongUntil) = (nil, nil)
     }

@@ -35,8 +35,7 @@ struct JobRunner {
 
     mutating func run(isolation: isolated (any Actor)?, _ body: Body) async throws {
         reporter.metrics.addInstance()
-        // After an error the gauges remain, so that the job is reported as overdue.
-        defer { reporter.metrics.removeInstance(keepingGauges: !isStopping) }
+        defer { reporter.metrics.removeInstance(of: job.client) }
         while !isStopping {
             do {
                 guard try await pass(isolation: isolation, body) else { return }
@@ -56,6 +55,7 @@ struct JobRunner {
     private mutating func pass(isolation: isolated (any Actor)?, _ body: Body) async throws -> Bool {
         // Most instances find the period complete, and need no lock to see that. An outdated record can only lead to an
         // unnecessary wait for the lock, or to a retry being left to the other instances.
+        policy.beginRead(at: readClock())
         let (control, watch, record) = try await read()
         let (decision, timetable, now) = decide(record, control.value, holdsLock: false)
         switch decision {
@@ -148,6 +148,7 @@ struct JobRunner {
         }
         defer { limit?.cancel() }
         while !isStopping {
+            policy.beginRead(at: readClock())
             let state = try await job.ledger.read(holding: lease)
             let (decision, timetable, now) = decide(state.record.value, state.control.value, holdsLock: true)
             guard case .run(let period, let request) = decision else { return }
@@ -213,7 +214,7 @@ struct JobRunner {
         let duration = job.options.clock.map { _ in Duration.milliseconds(max(0, now - attempt.record.started)) }
         try await job.ledger.finish(
             attempt, failure: failure, isCancelled: isCancelled, after: duration, holding: lease)
-        if attempt.record.request != nil, failure == nil { await wakeInstances() }
+        if attempt.record.request != nil, failure == nil || stop.current != .some(nil) { await wakeInstances() }
     }
 
     /// Rewrites the control znode, so that every instance reads the job's record and updates its metrics.

@@ -67,10 +67,24 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func periodRunsIfTheJobWasResumedDuringASlowRead() {
+        var control = JobControlRecord()
+        control.beginPause(.init(owner: .current(label: nil), reason: ""), at: 2)
+        var policy = JobPolicy(.every(.milliseconds(10)), options: .init(), startingAt: 1)
+        policy.beginRead(at: 7)
+        _ = policy.decide(at: 11, record: nil, control: control, since: nil, holdsLock: false)
+        control.endPause(at: 8)
+        #expect(
+            policy.decide(at: 12, record: nil, control: control, since: nil, holdsLock: false)
+                == .run(JobPeriod(start: 10, end: 20)))
+    }
+
     @Test func endlessConflictsEndAtTheRequestTimeout() async throws {
         var configuration = InterceptedEnsemble.patient
         configuration.requestTimeout = .milliseconds(100)
         try await InterceptedEnsemble().with(configuration) { client, _ in
+            let start = ContinuousClock.now
+            defer { #expect(.now - start >= .milliseconds(100)) }
             await expect(.requestTimedOut) {
                 try await control(client).repeating("pause") {
                     await Task.yield()

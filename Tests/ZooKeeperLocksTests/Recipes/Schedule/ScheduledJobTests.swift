@@ -6,6 +6,11 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeperLocks
 
+#if MetricsSupport
+import CoreMetrics
+import MetricsTestKit
+#endif
+
 @Suite(.lightweight) struct ScheduledJobTests {
     private struct Failure: Error {}
     private struct SkewedClock: JobClock {
@@ -210,4 +215,19 @@ import ZooKeeperTestKit
         try await run
         #expect(try await ensemble.with { try await $0.lastRun(ofJobAt: path)?.outcome } == .succeeded)
     }
+
+    #if MetricsSupport
+    @Test func gaugesShowTheLastRunAndTheLastSuccess() async throws {
+        let metrics = TestMetrics()
+        try await withMetricsFactory(metrics) {
+            try await run(from: 1, to: 179, options: .init(maximumAttempts: 1)) { period, _, _ in
+                if period == 120 { throw Failure() }
+            }
+        }
+        let values = try ["last_success", "last_start", "last_failed"].map {
+            try metrics.expectGauge("zookeeper.job.\($0)", [("path", "/job")]).lastValue
+        }
+        #expect(values == [60, 120, 1])
+    }
+    #endif
 }

@@ -18,18 +18,18 @@ package struct CronExpression: Hashable, Sendable {
         guard expression.utf8.count <= Self.maximumLength else {
             throw CronError(message: "the cron expression exceeds the limit of \(Self.maximumLength) bytes")
         }
-        let text = expression.lowercased().split(whereSeparator: \.isWhitespace).joined(separator: " ")
-        guard !text.hasPrefix("@") || Self.macros[text] != nil else {
+        let text = expression.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        guard !text.hasPrefix("@") || Self.macros[text.lowercased()] != nil else {
             let known = Self.macros.keys.sorted().joined(separator: ", ")
             throw CronError(message: "the cron expression '\(text)' is not supported; use five fields or \(known)")
         }
-        let fields = (Self.macros[text] ?? text).split(separator: " ")
+        let fields = (Self.macros[text.lowercased()] ?? text).split(separator: " ")
         guard fields.count == 5 else {
             throw CronError(
-                message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week) "
-                    + "and no seconds, time zone or command, but has \(fields.count)")
+                message: "the cron expression must have 5 fields (minute, hour, day-of-month, month, day-of-week), "
+                    + "but has \(fields.count); omit seconds and the command, and set the time zone separately")
         }
-        self.text = text
+        self.text = text.lowercased()
         minutes = try CronField.minute.values(fields[0])
         hours = try CronField.hour.values(fields[1])
         days = try CronField.day.values(fields[2])

@@ -64,6 +64,16 @@ extension JobLedger {
         period.skip(in: try await store.readState())
     }
 
+    /// Returns the start of another period that is being repeated with `--period`, if there is one.
+    package func repeatedPeriod(otherThan period: ExternalPeriod) async throws(ZooKeeperError) -> Int64? {
+        let repeats = try await store.readState().attempts.filter {
+            $0.outcome == .running && $0.request?.number == 0 && !period.times.contains($0.scheduled)
+        }
+        guard !repeats.isEmpty else { return nil }
+        let contenders = try await store.client.children(store.path)
+        return repeats.first { contenders.contains($0.holder) }?.scheduled
+    }
+
     /// Records the start of an attempt for `period`, unless it must be skipped.
     ///
     /// - Throws: ``LockError`` or ``ClockError``.
