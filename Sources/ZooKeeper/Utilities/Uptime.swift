@@ -1,7 +1,3 @@
-#if canImport(Glibc)
-import Glibc
-#endif
-
 /// A `ContinuousClock` instant, stored as an offset from this type's first use in the process.
 ///
 /// The layout of `ContinuousClock.Instant` is known only at run time, so every copy and comparison goes through a
@@ -24,15 +20,13 @@ package struct Uptime: InstantProtocol {
     /// The instant of this type's first use, as an initial value for types that do not read the clock.
     static var origin: Uptime { Uptime(elapsed: .zero) }
 
-    #if canImport(Glibc) && compiler(>=6.3)
+    #if canImport(Glibc) && compiler(>=6.3) && !PORTABLE
     private static let startSinceBoot = Int64((start - ContinuousClock().systemEpoch).attoseconds / 1_000_000_000)
 
     /// Reads the clock behind `ContinuousClock` directly, which takes half as many instructions.
     package static var now: Uptime {
         let start = startSinceBoot
-        var time = timespec()
-        clock_gettime(CLOCK_BOOTTIME, &time)
-        return Uptime(elapsed: .nanoseconds(Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec) - start))
+        return Uptime(elapsed: .nanoseconds(BootClock.nanoseconds - start))
     }
     #else
     package static var now: Uptime { Uptime(.now) }
