@@ -3,8 +3,11 @@ struct Release: Sendable, Equatable, CustomStringConvertible {
     var version: String
     var commit: String
 
-    /// The first release and the latest one. `Tests/Interop/build-released` reads the commits from this list.
-    static let tested = [Release(version: "0.1.0", commit: "ab52edc"), Release(version: "0.3.0", commit: "90086cb")]
+    /// The first release and the latest two. `Tests/Interop/build-released` reads the commits from this list.
+    static let tested = [
+        Release(version: "0.1.0", commit: "ab52edc"), Release(version: "0.3.0", commit: "90086cb"),
+        Release(version: "0.4.0", commit: "cc507da"),
+    ]
 
     var description: String { version }
 }

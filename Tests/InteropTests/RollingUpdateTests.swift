@@ -28,8 +28,9 @@ struct RollingUpdateTests {
     }
 
     /// Each version fails in every third period, so that the other one has to complete it. They race for the rest.
-    @Test func bothVersionsShareAJobAndCompleteEachPeriodOnce() async throws {
-        let programs: [Worker.Program] = [.released(try #require(Release.tested.last)), .ours]
+    @Test(arguments: Release.tested.dropFirst())
+    func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release) async throws {
+        let programs: [Worker.Program] = [.released(release), .ours]
         try await InteropServer.withClient { server, client in
             for name in ["/job-minute", "/job-runs"] { try await client.create(name) }
             let commands = try programs.enumerated().map { number, program in
