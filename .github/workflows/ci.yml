@@ -37,7 +37,7 @@ jobs:
           apt-get update -q && apt-get install -qy --no-install-recommends python3 python3-venv
       - name: Check the workflows
         if: matrix.stage == 'lint'
-        uses: docker://rhysd/actionlint:1.7.7
+        uses: docker://rhysd/actionlint:1.7.12
       - run: .ci/run ${{ matrix.stage }}
 
   arm64:
