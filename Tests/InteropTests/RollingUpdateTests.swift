@@ -31,26 +31,27 @@ struct RollingUpdateTests {
     @Test(arguments: Release.tested.dropFirst())
     func bothVersionsShareAJobAndCompleteEachPeriodOnce(release: Release) async throws {
         let programs: [Worker.Program] = [.released(release), .ours]
+        let job = "/job-\(release)"
         try await InteropServer.withClient { server, client in
-            for name in ["/job-minute", "/job-runs"] { try await client.create(name) }
+            for name in ["\(job)-minute", "\(job)-runs"] { try await client.create(name) }
             let commands = try programs.enumerated().map { number, program in
-                try Programs.command(program) + [server.connectString, "/job", "job", "\(number)"]
+                try Programs.command(program) + [server.connectString, job, "job", "\(number)"]
             }
             try await WorkerGroup.with(commands) { workerGroup in
                 try await workerGroup.await("ready", of: [0, 1])
                 for number in [0, 1] { workerGroup.resume(number) }
                 try await workerGroup.await("running", of: [0, 1])
                 for minute in 0..<30 {
-                    try await client.set("/job-minute", data: Array("\(minute)".utf8))
-                    for try await _ in try client.changes(of: "/job/schedule") {
-                        let run = try await client.lastRun(ofJobAt: "/job")
+                    try await client.set("\(job)-minute", data: Array("\(minute)".utf8))
+                    for try await _ in try client.changes(of: "\(job)/schedule") {
+                        let run = try await client.lastRun(ofJobAt: job)
                         if run?.lastSuccess?.timeIntervalSince1970 == Double(minute * 60) { break }
                     }
                 }
             }
-            let minutes = try await client.children("/job-runs").compactMap { Int($0.prefix { $0 != "-" }) }
+            let minutes = try await client.children("\(job)-runs").compactMap { Int($0.prefix { $0 != "-" }) }
             #expect(minutes.sorted() == Array(0..<30))
-            let runs = try #require(try await client.jobControl("/job").status()?.runs)
+            let runs = try #require(try await client.jobControl(job).status()?.runs)
             #expect(runs.count == 10 && runs[0].outcome == .succeeded)
         }
     }
