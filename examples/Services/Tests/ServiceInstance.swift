@@ -93,8 +93,10 @@ struct ServiceInstance: Sendable {
 }
 
 /// Polls until `condition` is true, for state changes that produce no event.
-func eventually(_ what: String, _ condition: () async throws -> Bool) async throws {
-    let deadline = ContinuousClock.now + .seconds(30)
+func eventually(_ what: String, within limit: Duration = .seconds(30), _ condition: () async throws -> Bool)
+    async throws
+{
+    let deadline = ContinuousClock.now + limit
     while try await !condition() {
         try #require(ContinuousClock.now < deadline, "timed out waiting until \(what)")
         try await Task.sleep(for: .milliseconds(20))
