@@ -50,7 +50,7 @@ let upcomingFeatures: [SwiftSetting] = [
 /// The settings for the `ZooKeeper` target, whose C modules conflict with `MemberImportVisibility`.
 let clientSettings = baseSettings + upcomingFeatures
 
-/// Whether to enable `MemberImportVisibility`, which CI does in its builds without SwiftNIO's TLS. Depending on the order
+/// Whether to enable `MemberImportVisibility`, which CI does in its release build, without NIOTransport. Depending on the order
 /// of imports, Swift 6.3 attributes the C library's types to a module of those dependencies, and rejects their members.
 let checksMemberImports = treatsWarningsAsErrors && defaultTransports.isEmpty
 

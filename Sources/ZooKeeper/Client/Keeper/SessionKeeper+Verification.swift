@@ -48,10 +48,7 @@ extension SessionKeeper {
     }
 
     private func completeConnect(_ session: Session) {
-        let isFirst = core.withLock { core in
-            defer { core.hasFoundChroot = true }
-            return !core.hasFoundChroot
-        }
+        let isFirst = core.withLock { !exchange(&$0.hasFoundChroot, with: true) }
         if isFirst, let warning = servers.chrootWarning { logger.report(.warning, "\(warning)") }
         markEstablished(session)
         firstConnectionResult.resolve(.success(()))

@@ -2,12 +2,6 @@
 import SwiftASN1
 import X509
 
-#if canImport(FoundationEssentials)
-import FoundationEssentials
-#else
-import Foundation
-#endif
-
 /// The trusted certificates. It proposes the chains that could link a server to one of them, and verifies nothing.
 struct TrustStore: Sendable {
     /// The chains to verify, each of which starts with the server's certificate and ends with a trusted one.
