@@ -68,6 +68,7 @@ final class SocketLoan: Sendable {
 
     /// Takes a socket back from the C client, and returns `false` if `descriptor` is something else.
     func takeBack(_ descriptor: Int32, for inbox: Inbox) -> Bool {
+        // Do not pass `errno` on, because the C client sets it to `EHOSTDOWN` at the end of the stream.
         let (c, failure): (czk_client, ConnectionFailure) = (inbox.client.c, errno == ETIMEDOUT ? .timedOut : .closed)
         let hasFailedHandshake = state.withLock { state -> Bool? in
             guard state.lent?.descriptor == descriptor else { return nil }

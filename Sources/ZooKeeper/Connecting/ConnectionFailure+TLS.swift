@@ -84,7 +84,7 @@ extension ConnectionFailure {
     /// healthy server or a proxy can do the same, so the result has no code.
     var asUnansweredHandshake: Self {
         Self(
-            number: number,
+            number: number, isEndOfStream: isEndOfStream,
             explanation:
                 "the server closed the connection without responding to the TLS handshake: check its limits on "
                 + "connections and handshakes, that any proxy in front of it can reach it, and that the port uses TLS")

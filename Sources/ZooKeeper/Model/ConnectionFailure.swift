@@ -23,6 +23,8 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     var server = ""
     /// The value of `errno`, or 0.
     var number: Int32 = 0
+    /// Whether the stream from the server ended, a condition that has no `errno` value.
+    var isEndOfStream = false
     /// Set if retrying cannot succeed until a setting, a file or a server's configuration changes.
     var code: ZooKeeperError.Code?
     /// A more specific reason than `number` gives.
@@ -42,8 +44,8 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
     static func tls(_ explanation: String) -> Self { Self(code: .tlsFailed, explanation: explanation) }
     static func sasl(_ explanation: String) -> Self { Self(code: .authenticationFailed, explanation: explanation) }
 
-    /// The server closed the connection. The C client uses the same number when it reads the end of the stream.
-    static let closed = Self(number: EHOSTDOWN)
+    /// The server closed the connection.
+    static let closed = Self(isEndOfStream: true)
     static let timedOut = Self(number: ETIMEDOUT)
 
     var reason: String {
@@ -56,7 +58,7 @@ struct ConnectionFailure: Error, Hashable, CustomStringConvertible {
         }
     }
 
-    var isClosedByServer: Bool { number == EHOSTDOWN || number == ECONNRESET || number == EPIPE }
+    var isClosedByServer: Bool { isEndOfStream || number == ECONNRESET || number == EPIPE }
 
     /// Whether the server closed the connection without responding to the TLS handshake.
     var isUnansweredHandshake: Bool { isClosedByServer && explanation != nil }

@@ -1,6 +1,4 @@
 #if canImport(Glibc) && (CTransport || !NIOTransport)
-import Glibc
-
 /// Opens one connection on behalf of the C client: TLS, then ZooKeeper's session handshake, then SASL.
 ///
 /// The server's response to the session handshake is withheld until SASL has succeeded. The C client sends nothing
@@ -65,7 +63,7 @@ extension BlockingChannel {
     fileprivate mutating func receivePacket(minimumLength: Int) throws(ConnectionFailure) -> [UInt8] {
         let length = Int(try receive(4).integer(at: 0))
         guard (minimumLength...65_536).contains(length) else {
-            throw ConnectionFailure(number: EPROTO, explanation: "the peer does not speak ZooKeeper's protocol")
+            throw ConnectionFailure(explanation: "the peer does not speak ZooKeeper's protocol")
         }
         return try receive(length)
     }
