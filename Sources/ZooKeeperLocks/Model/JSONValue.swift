@@ -10,6 +10,12 @@ enum JSONValue: Hashable, Sendable, Codable {
 
     init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
+        #if PORTABLE || !canImport(Glibc)
+        // Each level takes several KiB of stack. `JSONDecoder` allows 512 levels, but a task on Darwin has only 512 KiB.
+        guard decoder.codingPath.count <= 16 else {
+            throw DecodingError.dataCorruptedError(in: container, debugDescription: "the value is nested too deeply")
+        }
+        #endif
         if container.decodeNil() {
             self = .null
         } else if let value = try? container.decode(Bool.self) {
