@@ -71,6 +71,7 @@ import Darwin
         #expect(!lines.all.contains { $0.contains(Self.overrunMessage) }, "\(lines.all)")
     }
 
+    @available(macOS 26, *)  // For `Task.immediate`, which starts the downgrade before `proveHeld`.
     @Test func proveHeldSucceedsWhenTheDowngradeResponseIsLost() async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(5))
         try await ensemble.with(.quiet("memory:2181", sessionTimeout: .seconds(60))) { client in
@@ -101,7 +102,7 @@ import Darwin
                 }
             }
             await isInside.value()
-            let waiter = Task.immediate { try await lock.withLock(timeout: .seconds(20)) { _ in } }
+            let waiter = Task { try await lock.withLock(timeout: .seconds(20)) { _ in } }
             // Poll until the waiter is also counted as ahead.
             while true {
                 do { try await lock.withLock(timeout: .zero) { _ in } } catch LockError.timedOut(_, let ahead, _) {

@@ -73,11 +73,15 @@ import Testing
             if: ProcessInfo.processInfo.environment["ALL_TIME_ZONES"] == "1",
             "takes minutes; set ALL_TIME_ZONES=1 to run it"))
     func dailyScheduleHasOneTimeOnEachDayOfClockChangesInEveryZone() throws {
+        #if os(Linux)
         let database = try String(contentsOfFile: "/usr/share/zoneinfo/tzdata.zi", encoding: .utf8)
         let names = database.components(separatedBy: "\n").compactMap { line -> String? in
             let fields = line.components(separatedBy: " ")
             return ["Z": 1, "L": 2][fields[0]].map { fields[$0] }
         }
+        #else
+        let names = TimeZone.knownTimeZoneIdentifiers
+        #endif
         let zones = names.compactMap(TimeZone.init(identifier:))
         let changes = try zones.map { try expectOneRunEachDay(aroundChangesOf: $0, from: Date()) }.reduce(0, +)
         #expect(changes > 100)
