@@ -50,8 +50,11 @@ extension BodyRunner {
         holding keys: HeldKeys? = nil,
         isolation: isolated (any Actor)?
     ) async throws -> sending R {
+        // Swift 6.2 crashes if `withoutActuallyEscaping` gets a `nonisolated(nonsending)` closure, such as `body`.
+        func call(on _: isolated (any Actor)?) async throws -> sending R { try await body(self) }
+
         // The task is awaited on every path, so the body does not outlive this call.
-        try await withoutActuallyEscaping(body) { body in
+        return try await withoutActuallyEscaping(call) { call in
             // One variable, because each that the task captures needs an allocation. A closure holds the result,
             // because an `R?` would need a lookup of its type metadata in both tasks.
             var progress: (hasBegun: Bool, lost: LockError?, result: (() -> R)?) = (false, nil, nil)
@@ -74,7 +77,7 @@ extension BodyRunner {
                     // The body ends here, but nested scopes that joined the lease may still be running.
                     defer { progress.lost = lossError(scope == nil ? .ended : .running) }
                     progress.hasBegun = true
-                    let result = try await body(self)
+                    let result = try await call(isolation)
                     progress.result = { result }
                 }
             }

@@ -45,7 +45,10 @@ struct BenchLatency: Sendable {
     }
 
     /// Converts a count to a rate per second.
-    static func rate(_ count: Int, in elapsed: Duration) -> Int { Int(Double(count) / (elapsed / .seconds(1))) }
+    static func rate(_ count: Int, in elapsed: Duration) -> Int {
+        let seconds: Double = elapsed / .seconds(1)
+        return Int(Double(count) / seconds)
+    }
 
     /// Returns the human-readable result, or `nil` if there are no samples.
     ///

@@ -215,7 +215,7 @@ extension String {
     }
 
     fileprivate func replacingCharacters(in range: Range<Index>, with text: String) -> String {
-        self[..<range.lowerBound] + text + self[range.upperBound...]
+        "\(self[..<range.lowerBound])\(text)\(self[range.upperBound...])"
     }
 }
 
