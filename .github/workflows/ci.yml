@@ -51,6 +51,26 @@ jobs:
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: .ci/run unit
 
+  # The oldest supported compiler.
+  swift-6-2:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    container:
+      image: swift:6.2.3-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # SwiftPM cannot depend on a shallow clone.
+          fetch-depth: 0
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory '*'
+          apt-get update -q && apt-get install -qy --no-install-recommends python3
+      - run: Tests/new-package -c release
+      - run: swift test
+      - run: swift build --enable-all-traits
+
   # These platforms have no usable C client, so each job takes a lock over the SwiftNIO transport.
   ubuntu-22-04:
     runs-on: ubuntu-latest
