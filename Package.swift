@@ -11,8 +11,10 @@ let isPortable = Context.environment["ZOOKEEPER_LOCKS_PORTABLE"] == "1"
 let isPortable = true
 #endif
 
-/// Whether to build the slow tests with real servers. Without them, `swift test` takes about a minute.
-let includesAllTests = Context.environment["ZOOKEEPER_LOCKS_TESTS"] == "all"
+/// The tests to build. `all` adds the slow tests with real servers. So does `integration`, which also omits the unit
+/// tests that do not depend on the transports, so that CI compiles them only once.
+let testSelection = Context.environment["ZOOKEEPER_LOCKS_TESTS"]
+let includesSlowTests = testSelection == "all" || testSelection == "integration"
 
 /// The transport traits that are enabled by default. `ZOOKEEPER_LOCKS_TRANSPORTS=all` enables both in every package of
 /// this repository, so that the tests, the soak test and the benchmarks can select one at run time.
@@ -50,7 +52,7 @@ let upcomingFeatures: [SwiftSetting] = [
 /// The settings for the `ZooKeeper` target, whose C modules conflict with `MemberImportVisibility`.
 let clientSettings = baseSettings + upcomingFeatures
 
-/// Whether to enable `MemberImportVisibility`, which CI does in its release build, without NIOTransport. Depending on the order
+/// Whether to enable `MemberImportVisibility`, which CI does in its builds without NIOTransport. Depending on the order
 /// of imports, Swift 6.3 attributes the C library's types to a module of those dependencies, and rejects their members.
 let checksMemberImports = treatsWarningsAsErrors && defaultTransports.isEmpty
 
@@ -287,14 +289,14 @@ if !isPortable {
                 .product("MetricsTestKit", of: "swift-metrics", with: "MetricsSupport"),
             ],
             // Everything but `Smoke` and `Support`.
-            exclude: includesAllTests
+            exclude: includesSlowTests
                 ? [] : ["Client", "Examples", "Locks", "Recipes", "Security", "TestKit", "Zklock"],
             swiftSettings: baseSettings
         ),
     ]
 }
 
-if !isPortable && includesAllTests {
+if !isPortable && includesSlowTests {
     package.targets += [
         // Fault-injection tests with real servers.
         .testTarget(
@@ -313,4 +315,9 @@ if !isPortable && includesAllTests {
             swiftSettings: baseSettings
         ),
     ]
+}
+
+if testSelection == "integration" {
+    let selected = ["ZooKeeperTests", "IntegrationTests", "FaultTests", "InteropTests"]
+    package.targets.removeAll { $0.isTest && !selected.contains($0.name) }
 }

@@ -66,7 +66,7 @@ def _build_ours(package=HERE):
     with contextlib.suppress(FileNotFoundError):
         os.remove(os.path.join(package, ".build", "release.yaml"))
     # Debian's valgrind gives up on the debug information of newer C compilers.
-    bare = ["-Xlinker", "--strip-debug"]
+    bare = ["-debug-info-format", "none", "-Xlinker", "--strip-debug"]
     _run(["swift", "build", "-c", "release", "--package-path", package, "--product", "contender", *bare])
     directory = _run(["swift", "build", "-c", "release", "--package-path", package, "--show-bin-path"]).strip()
     return [os.path.join(directory, "contender")]
