@@ -40,7 +40,8 @@ enum SharedServer {
             do throws(ZooKeeperError) {
                 _ = try await client.exists(node)
                 return false
-            } catch  where error.code == .notAuthorized {
+            } catch {
+                guard error.code == .notAuthorized else { throw error }
                 return true
             }
         }

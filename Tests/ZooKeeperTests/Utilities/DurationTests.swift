@@ -4,8 +4,8 @@ import Testing
 @testable import ZooKeeper
 
 @Suite struct DurationTests {
-    @Test(arguments: [
-        (Duration.zero, Int64(0)),
+    private static let conversions: [(Duration, Int64)] = [
+        (.zero, 0),
         (.nanoseconds(999_999), 0),
         (.nanoseconds(-999_999), 0),
         (.milliseconds(1500), 1500),
@@ -16,7 +16,9 @@ import Testing
         (.seconds(Int64.min), .min),
         (.seconds(Int64.max) * 2, .max),
         (.seconds(Int64.min) * 2, .min),
-    ])
+    ]
+
+    @Test(arguments: conversions)
     func milliseconds(duration: Duration, expected: Int64) {
         #expect(duration.milliseconds == expected)
     }

@@ -26,11 +26,13 @@ struct JavaCommand: Sendable, Equatable {
         ]
         // The JVM rejects a command line that selects two garbage collectors, regardless of their order.
         let specifiesCollector = configuration.jvmOptions.contains { $0.hasPrefix("-XX:+Use") && $0.hasSuffix("GC") }
-        let collector = specifiesCollector ? [] : ["-XX:+UseSerialGC"]
-        words =
-            [installation.java] + collector + options + (archive.map { ["-XX:SharedArchiveFile=\($0)"] } ?? [])
-            + security.jvmOptions(files: files) + configuration.jvmOptions
-            + ["-cp", installation.classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", files.settings]
+        var words: [String] = [installation.java]
+        if !specifiesCollector { words.append("-XX:+UseSerialGC") }
+        words += options
+        if let archive { words.append("-XX:SharedArchiveFile=\(archive)") }
+        words += security.jvmOptions(files: files) + configuration.jvmOptions
+        words += ["-cp", installation.classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", files.settings]
+        self.words = words
     }
 
     /// The logback configuration, which logs to standard output and omits the per-request lines.

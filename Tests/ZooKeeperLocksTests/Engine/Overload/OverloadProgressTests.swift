@@ -161,7 +161,8 @@ import ZooKeeperTestKit
                     try await consumer.delete(client.create(NodePath("/" + name(number)), mode: .ephemeral).path)
                 }
             }
-            try await #require(client.lock("/free").tryAcquire()).release()
+            let lease = try await client.lock("/free").tryAcquire()
+            try await #require(lease).release()
             await held.release()
         }
     }
