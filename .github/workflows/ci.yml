@@ -12,7 +12,7 @@ concurrency:
   group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
-# Each job runs one stage of .ci/run, so a failure can be reproduced locally with the same command.
+# Each `check` job runs one stage of .ci/run, so a failure can be reproduced locally with the same command.
 jobs:
   check:
     name: ${{ matrix.stage }}
@@ -50,6 +50,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: apt-get update -q && apt-get install -qy --no-install-recommends python3
       - run: .ci/run unit
+      - run: ZOOKEEPER_LOCKS_TRANSPORTS=all swift test -debug-info-format none
 
   # The oldest supported compiler.
   swift-6-2:
