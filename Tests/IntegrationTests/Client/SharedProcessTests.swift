@@ -8,9 +8,10 @@ import ZooKeeperTestKit
 /// Side effects of a client on the rest of its process.
 @Suite(.runsInOwnProcess) struct SharedProcessTests {
     /// On each session event, the C client compares every watch ID with every other one.
-    @Test(
-        .toleratesSchedulingDelay(upTo: .milliseconds(300)),
-        .enabled(if: !Sanitizer.isOn, "a sanitizer slows the reads"))
+    ///
+    /// The delay is measured as the CPU time that this process uses during one read of the other client. Elapsed time
+    /// would also include the server's pauses and the load of the machine.
+    @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer slows Swift code more than the C client"))
     func clientWithManyWatchesDoesNotDelayOtherClients() async {
         await #expect(processExitsWith: .success) {
             try await TestServer.withLongSessions { server, configuration in
@@ -18,13 +19,15 @@ import ZooKeeperTestKit
                     let many = try await ZooKeeperClient.connect(configuration)
                     let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))
                     let session = many.sessionID
+                    let beforeWatches = SharedProcessTests.cpuTime
                     let watches = try await SharedProcessTests.watches(of: many, count: 60_000)
+                    let costOfWatches = SharedProcessTests.cpuTime - beforeWatches
                     let (reads, states) = (Recorder<Duration>(), many.states)
                     let reader = Task {
                         while !Task.isCancelled {
-                            let start = ContinuousClock.now
+                            let start = SharedProcessTests.cpuTime
                             _ = try? await other.exists(.root)
-                            reads.append(.now - start)
+                            reads.append(SharedProcessTests.cpuTime - start)
                         }
                     }
                     try await server.restart()
@@ -35,7 +38,8 @@ import ZooKeeperTestKit
                     reader.cancel()
                     await reader.value
                     let slowest = try #require(reads.all.max())
-                    #expect(slowest < .seconds(1), "one of \(reads.all.count) reads took \(slowest)")
+                    // The ratio is about 1/20 at most, and above 1/2 if every watch has its own ID.
+                    #expect(slowest < costOfWatches / 5, "one read took \(slowest), and all watches \(costOfWatches)")
                     #expect(many.sessionID == session)
                     await many.close()
                     await other.close()
@@ -77,6 +81,12 @@ import ZooKeeperTestKit
             // Without a seed, the first number is almost zero.
             #expect(drand48() > 1e-9)
         }
+    }
+
+    private static var cpuTime: Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
+        return Duration(time)
     }
 
     /// Sets `count` watches on znodes that do not exist.
