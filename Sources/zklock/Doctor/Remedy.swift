@@ -31,7 +31,7 @@ enum Remedy {
             return "request the create permission there, authenticate (\(identityOptions)), or specify another path"
         case .tlsFailed: return "check the ports in --servers, and the TLS options (\(tlsOptions))"
         case .chrootMissing: return "check the chroot in --servers"
-        case .libraryMissing: return "install the missing library"
+        case .libraryMissing: return "follow the advice in that error"
         case .ephemeralOnLocalSession:
             return "set localSessionsUpgradingEnabled=true or localSessionsEnabled=false on all members"
         case .invalidTimeout: return "lower minSessionTimeout or tickTime on all members; both are in milliseconds"
