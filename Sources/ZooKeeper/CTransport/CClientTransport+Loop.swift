@@ -54,19 +54,19 @@ extension CClientTransport {
             if !handle.isClosing, !handle.sendOrder.queued.isEmpty { sendQueuedRequests(pointer, &handle) }
             return isDone
         }
-        swap(&inbox.content.pointee.events, &inbox.content.pointee.delivering)
-        return (inbox.content.pointee.delivering.isEmpty ? nil : handle.session, isDone, handle.socket)
+        swap(&inbox.content.pointee.events, &inbox.delivering.pointee)
+        return (inbox.delivering.pointee.isEmpty ? nil : handle.session, isDone, handle.socket)
     }
 
     private func deliver(_ session: Session) {
         // Avoid copying the array in the common case of a single event.
-        if inbox.content.pointee.delivering.count == 1, let event = inbox.content.pointee.delivering.popLast() {
+        if inbox.delivering.pointee.count == 1, let event = inbox.delivering.pointee.popLast() {
             return deliver(event, session)
         }
-        for event in inbox.content.pointee.delivering { deliver(event, session) }
+        for event in inbox.delivering.pointee { deliver(event, session) }
         // A lost connection can produce a very large number of events. Free their storage in that case.
-        inbox.content.pointee.delivering.removeAll(
-            keepingCapacity: inbox.content.pointee.delivering.count <= Self.maxPacketsPerIteration)
+        inbox.delivering.pointee.removeAll(
+            keepingCapacity: inbox.delivering.pointee.count <= Self.maxPacketsPerIteration)
     }
 
     private func deliver(_ event: Inbox.Event, _ session: Session) {

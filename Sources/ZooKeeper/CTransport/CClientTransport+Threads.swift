@@ -55,8 +55,8 @@ extension CClientTransport {
             if source.connection != 0 { finishDial(source.connection, &handle) }
             inbox.drainMailbox()
             if !handle.sendOrder.queued.isEmpty { inbox.collect { sendQueuedRequests(pointer, &handle) } }
-            swap(&inbox.content.pointee.events, &inbox.content.pointee.delivering)
-            return inbox.content.pointee.delivering.isEmpty ? nil : handle.session
+            swap(&inbox.content.pointee.events, &inbox.delivering.pointee)
+            return inbox.delivering.pointee.isEmpty ? nil : handle.session
         }
     }
 }

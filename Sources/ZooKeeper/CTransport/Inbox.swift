@@ -10,7 +10,7 @@ import Locking
 /// context with every session event.
 ///
 /// `@unchecked Sendable`: ``content`` is accessed only under the lock of ``CClientTransport/handle`` or, once the
-/// transport is closed, by the one remaining thread.
+/// transport is closed, by the one remaining thread. Only the event loop accesses ``delivering``.
 final class Inbox: @unchecked Sendable {
     enum Event: Sendable {
         case completed(RequestID, Result<Reply, TransportError>)
@@ -22,8 +22,6 @@ final class Inbox: @unchecked Sendable {
 
     struct Content {
         var events: [Event] = []
-        /// The events that the event loop is currently delivering. Only the loop accesses them.
-        var delivering: [Event] = []
         /// Whether the last connection event for the session was "connected".
         var isConnected = false
         /// The number of requests that the C client has not completed yet.
@@ -38,6 +36,9 @@ final class Inbox: @unchecked Sendable {
     // Allocated separately, because stored properties would incur a run-time exclusivity check on each access, about a
     // dozen for each packet.
     let content = UnsafeMutablePointer<Content>.allocate(capacity: 1)
+    /// The events that the event loop is delivering without the lock. They are separate from ``content``, because
+    /// modifying one property of a struct is an access to the whole struct.
+    let delivering = UnsafeMutablePointer<[Event]>.allocate(capacity: 1)
 
     let client: CClient
     let chroot: Chroot
@@ -58,11 +59,14 @@ final class Inbox: @unchecked Sendable {
         (self.client, self.chroot, self.log) = (client, chroot, log)
         alarm = LoopAlarm(usesEvent: client.isThreaded)
         content.initialize(to: Content())
+        delivering.initialize(to: [])
     }
 
     deinit {
         content.deinitialize(count: 1)
         content.deallocate()
+        delivering.deinitialize(count: 1)
+        delivering.deallocate()
     }
 
     /// Buffers an event until the event loop delivers it.
