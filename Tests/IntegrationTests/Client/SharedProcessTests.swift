@@ -19,15 +19,15 @@ import ZooKeeperTestKit
                     let many = try await ZooKeeperClient.connect(configuration)
                     let other = try await ZooKeeperClient.connect(.quiet(idleServer.connectString))
                     let session = many.sessionID
-                    let beforeWatches = SharedProcessTests.cpuTime
+                    let beforeWatches = OwnProcess.cpuTime
                     let watches = try await SharedProcessTests.watches(of: many, count: 60_000)
-                    let costOfWatches = SharedProcessTests.cpuTime - beforeWatches
+                    let costOfWatches = OwnProcess.cpuTime - beforeWatches
                     let (reads, states) = (Recorder<Duration>(), many.states)
                     let reader = Task {
                         while !Task.isCancelled {
-                            let start = SharedProcessTests.cpuTime
+                            let start = OwnProcess.cpuTime
                             _ = try? await other.exists(.root)
-                            reads.append(SharedProcessTests.cpuTime - start)
+                            reads.append(OwnProcess.cpuTime - start)
                         }
                     }
                     try await server.restart()
@@ -81,12 +81,6 @@ import ZooKeeperTestKit
             // Without a seed, the first number is almost zero.
             #expect(drand48() > 1e-9)
         }
-    }
-
-    private static var cpuTime: Duration {
-        var time = timespec()
-        clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
-        return Duration(time)
     }
 
     /// Sets `count` watches on znodes that do not exist.
