@@ -12,6 +12,7 @@ extension ZooKeeperClient.Configuration {
     /// | Key | Environment variable (with the scope `zookeeper`) | Setting |
     /// |---|---|---|
     /// | `servers` | `ZOOKEEPER_SERVERS` | ``servers``, required |
+    /// | `behavior.version` | `ZOOKEEPER_BEHAVIOR_VERSION` | ``behaviorVersion``: `v1` or `v2` |
     /// | `follow.reconfiguration` | `ZOOKEEPER_FOLLOW_RECONFIGURATION` | ``followsReconfiguration`` |
     /// | `session.timeout` | `ZOOKEEPER_SESSION_TIMEOUT` | ``sessionTimeout``, in seconds |
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
@@ -50,6 +51,7 @@ extension ZooKeeperClient.Configuration {
     /// - Throws: ``ZooKeeperError`` with the code `invalidArgument` if a value cannot be parsed or the settings conflict.
     public init(servers: String, config: ConfigReader) throws {
         self.init(servers: servers)
+        behaviorVersion = try Self.version("behavior.version", config) ?? behaviorVersion
         followsReconfiguration = try Self.boolean("follow.reconfiguration", config) ?? followsReconfiguration
         sessionTimeout = try Self.seconds("session.timeout", config) ?? sessionTimeout
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
@@ -144,6 +146,16 @@ extension ZooKeeperClient.Configuration {
             return
         }
         throw invalidSetting("\(group) is a group of settings and cannot have a value: set \(key) instead")
+    }
+
+    private static func version(_ key: ConfigKey, _ config: ConfigReader) throws -> ZooKeeperClient.BehaviorVersion? {
+        let text = config.string(forKey: key) ?? config.int(forKey: key)?.description
+        switch text?.lowercased() {
+        case "v1", "1": return .v1
+        case "v2", "2": return .v2
+        case nil where !hasValue(key, config): return nil
+        default: throw invalidSetting("\(key) is not a version that this release knows: set it to v1 or v2")
+        }
     }
 
     private static func boolean(_ key: ConfigKey, _ config: ConfigReader) throws -> Bool? {

@@ -9,6 +9,9 @@ extension ZooKeeperClient {
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
+        /// How the client and its locks report cancellation, loss and outages. Use `.v2` in a new application.
+        public var behaviorVersion = BehaviorVersion.v1
+
         /// Whether the client also uses the members that `/zookeeper/config` lists, so that it stays connected when a
         /// dynamic reconfiguration replaces all of ``servers``; see <doc:Connecting#Dynamic-reconfiguration>.
         public var followsReconfiguration = false
@@ -114,6 +117,29 @@ extension ZooKeeperClient {
             self.tls = tls
             self.sasl = sasl
             if let logger { self.logger = logger }
+        }
+
+        /// Creates a configuration with the given ``behaviorVersion``. Each other argument that is omitted or `nil` has
+        /// the default value of its property.
+        public init(
+            servers: String,
+            behaviorVersion: BehaviorVersion,
+            sessionTimeout: Duration? = nil,
+            requestTimeout: Duration? = nil,
+            connectTimeout: Duration? = nil,
+            clockDrift: Double? = nil,
+            tickTime: Duration? = nil,
+            stopMargin: Duration? = nil,
+            credentials: [Credential] = [],
+            tls: TLS? = nil,
+            sasl: SASL? = nil,
+            logger: Logger? = nil
+        ) {
+            self.init(
+                servers: servers, sessionTimeout: sessionTimeout, requestTimeout: requestTimeout,
+                connectTimeout: connectTimeout, clockDrift: clockDrift, tickTime: tickTime, stopMargin: stopMargin,
+                credentials: credentials, tls: tls, sasl: sasl, logger: logger)
+            self.behaviorVersion = behaviorVersion
         }
 
         static let sessionTimeouts: ClosedRange<Duration> = .seconds(1) ... .seconds(600)

@@ -65,16 +65,20 @@ extension ZooKeeperClient {
         acl: [ACL] = [.open],
         _ change: ([UInt8]?) throws -> [UInt8]
     ) async throws -> [UInt8] {
-        while true {
-            let previous = try await getIfExists(path)
-            let data = try change(previous?.data)
-            let isWritten =
-                if let previous {
-                    try await replace(path, previous.stat, by: data)
-                } else {
-                    try await createIfMissing(path, data: data, acl: acl)
-                }
-            if isWritten { return data }
+        do {
+            while true {
+                let previous = try await getIfExists(path)
+                let data = try change(previous?.data)
+                let isWritten =
+                    if let previous {
+                        try await replace(path, previous.stat, by: data)
+                    } else {
+                        try await createIfMissing(path, data: data, acl: acl)
+                    }
+                if isWritten { return data }
+            }
+        } catch {
+            throw configuration.behaviorVersion.untyped(error)
         }
     }
 

@@ -4,7 +4,7 @@ import Logging
 /// A client for a ZooKeeper ensemble.
 ///
 /// ```swift
-/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181")) { client in
+/// try await ZooKeeperClient.with(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v2)) { client in
 ///     let (path, stat) = try await client.create(NodePath("/jobs"), data: [UInt8]("hello".utf8))
 /// }
 /// ```
@@ -64,7 +64,7 @@ public final class ZooKeeperClient: Sendable {
     /// throw an error.
     ///
     /// ```swift
-    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181"))
+    /// let client = try ZooKeeperClient(.init(servers: "zk1:2181,zk2:2181,zk3:2181", behaviorVersion: .v2))
     /// async let running: Void = client.run()
     /// ```
     ///
@@ -105,7 +105,11 @@ public final class ZooKeeperClient: Sendable {
         isolation: isolated (any Actor)? = #isolation,
         _ body: (ZooKeeperClient) async throws -> sending R
     ) async throws -> sending R {
-        try await connect(configuration).closing(isolation: isolation, after: body)
+        do {
+            return try await connect(configuration).closing(isolation: isolation, after: body)
+        } catch {
+            throw configuration.behaviorVersion.untyped(error)
+        }
     }
 
     /// Runs `body`, and then stops the remaining holders and closes the client, even if `body` throws.

@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
 /// An error thrown by a ZooKeeper client. It describes the operation that failed, its path, the cause, and whether the
 /// outcome is known.
 ///
@@ -49,6 +55,17 @@ public struct ZooKeeperError: Error, Hashable, Sendable {
     public var failedOperation: Int?
     /// For a call that has timed out, the known reason why it could not succeed in time.
     package var causeOfTimeout: Code?
+    package var diagnosis: Diagnosis?
+    /// Whether this is a timeout that even the methods which return `nil` on a timeout throw.
+    package var isAlwaysThrown = false
+
+    /// A cause that the code does not distinguish.
+    package enum Diagnosis: Sendable {
+        /// The call timed out behind other calls of this client, while the servers were responding.
+        case backlog
+        /// The call needs more room than the session can ever have.
+        case tooLarge
+    }
 
     /// Creates an error.
     public init(
@@ -92,4 +109,8 @@ extension ZooKeeperError: CustomStringConvertible {
         // Sanitize the text, because the detail may quote data written by other clients.
         return text.sanitized
     }
+}
+
+extension ZooKeeperError: LocalizedError {
+    public var errorDescription: String? { description }
 }

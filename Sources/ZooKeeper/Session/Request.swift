@@ -74,9 +74,11 @@ package struct RequestFailure: Error, Hashable, Sendable {
 
     /// Returns the public error for this failure.
     package func error(operation: String, path: NodePath?) -> ZooKeeperError {
-        ZooKeeperError(
+        var error = ZooKeeperError(
             code, operation: operation, path: path, detail: detail.isEmpty ? advice(operation, path) : detail,
             outcomeIsUnknown: outcomeIsUnknown, failedOperation: failedOperation)
+        if code == .tooManyEphemeralNodes, wasNeverSent { error.diagnosis = .tooLarge }
+        return error
     }
 
     /// Returns a copy of a `notAuthorized` failure whose detail specifies the missing permission, which servers do not

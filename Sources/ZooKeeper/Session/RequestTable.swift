@@ -44,11 +44,18 @@ struct RequestTable {
 
     private var slots = SlotArray<Slot>()
     var backlog = RequestBacklog()
+    private var silenceStart = Uptime.origin
 
     var count: Int { slots.count }
 
+    /// The time since which requests have been pending without any response, or `nil` if none is pending.
+    var unansweredSince: Uptime? { count > 0 ? silenceStart : nil }
+
+    mutating func recordResponse(at time: Uptime) { silenceStart = time }
+
     mutating func reserve() -> RequestID {
-        RequestID(key: slots.insert(.reserved))
+        if count == 0 { silenceStart = .now }
+        return RequestID(key: slots.insert(.reserved))
     }
 
     /// Stores the request in its reserved slot and returns `true`. If the request was already cancelled, frees the slot
@@ -64,7 +71,8 @@ struct RequestTable {
 
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
-        RequestID(key: slots.insert(.waiting(entry)))
+        if count == 0 { silenceStart = entry.details.start }
+        return RequestID(key: slots.insert(.waiting(entry)))
     }
 
     /// Marks the request as sent, and returns whether its caller is still waiting for the response.

@@ -151,6 +151,7 @@ extension Session {
                 core.connectionStatus = .connected
                 core.server = server
                 core.epoch += 1
+                core.requests.recordResponse(at: .now)
                 core.lease.connected(timeout: timeout)
                 core.watches.connectionChanged()
                 // The handshake extends the lease only once a quorum write has succeeded. If any znodes are being
@@ -250,6 +251,7 @@ extension Session {
                     && core.connectionStatus == .connected && core.requests.backlog.beginResuming()
             }
             core.lease.silenceStart = now
+            core.requests.recordResponse(at: now)
             guard let details = core.requests.remove(id, completion: &completion) else { return nil }
             if let watch = details.watch { followers = core.watches.recordResponse(watch, failure: failure) }
             if completion != nil, failure.map(\.isServerResponse) ?? true {

@@ -57,7 +57,8 @@ extension BodyRunner {
         return try await withoutActuallyEscaping(call) { call in
             // One variable, because each that the task captures needs an allocation. A closure holds the result,
             // because an `R?` would need a lookup of its type metadata in both tasks.
-            var progress: (hasBegun: Bool, lost: LockError?, result: (() -> R)?) = (false, nil, nil)
+            var progress: (hasBegun: Bool, wasCancelled: Bool, lost: LockError?, result: (() -> R)?) =
+                (false, false, nil, nil)
             let span = LockSpan.start("zookeeper.lock.hold", path)
             let running = RunningBody(holding: keys ?? self, through: client)
             let stop = addStopHandler { running.cancel() }
@@ -75,7 +76,10 @@ extension BodyRunner {
                     // ended.
                     if let lost = lossError(.running) { return progress.lost = lost }
                     // The body ends here, but nested scopes that joined the lease may still be running.
-                    defer { progress.lost = lossError(scope == nil ? .ended : .running) }
+                    defer {
+                        progress.lost = lossError(scope == nil ? .ended : .running)
+                        progress.wasCancelled = progress.result == nil && Task.isCancelled
+                    }
                     progress.hasBegun = true
                     let result = try await call(isolation)
                     progress.result = { result }
@@ -103,8 +107,11 @@ extension BodyRunner {
             span?.end(ended.hasOwnError ? ended.error : progress.lost)
             await release(after: !progress.hasBegun ? .notStarted : progress.result == nil ? .failed : .finished)
             scope?.leaveEnclosingScope()
-            if let lost = progress.lost, !ended.hasOwnError { throw lost }
-            try ended.get()
+            if let error = ended.error {
+                throw client.behavior.error(
+                    forBodyError: error, loss: progress.lost, wasCancelled: progress.wasCancelled, on: path)
+            }
+            if let lost = progress.lost { throw lost }
             guard let result = progress.result else { throw LockError.cancelled(path) }
             return result()
         }
@@ -145,16 +152,5 @@ extension Result where Success == Void, Failure == any Error {
     /// Whether the body failed for a reason other than its cancellation.
     fileprivate var hasOwnError: Bool {
         if case .failure(let error) = self { !error.isCancellation } else { false }
-    }
-}
-
-extension Error {
-    /// Whether the error only reports that the task was cancelled. This covers `CancellationError` and the errors that
-    /// this library throws on cancellation.
-    var isCancellation: Bool {
-        switch self as any Error {
-        case is CancellationError, ZooKeeperError.Code.cancelled, LockError.cancelled: true
-        default: false
-        }
     }
 }

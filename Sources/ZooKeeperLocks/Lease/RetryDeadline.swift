@@ -22,11 +22,14 @@ enum RetryDeadline: Sendable {
     /// retrying when the calling task's service begins a graceful shutdown, unless the task holds a lock or a batch.
     ///
     /// - Parameters:
+    ///   - client: The client that `request` uses.
     ///   - path: The path of the recipe.
     ///   - lock: The path of the lock that the caller is waiting for, or `nil` to use `path`.
     func perform<R>(
-        on path: NodePath, lock: NodePath? = nil, _ request: () async throws(ZooKeeperError) -> R
+        with client: ZooKeeperClient, on path: NodePath, lock: NodePath? = nil,
+        _ request: () async throws(ZooKeeperError) -> R
     ) async throws(LockError) -> R {
+        let deadline = if case .singleAttempt = self { client.behavior.responseDeadline } else { deadline }
         while true {
             if case .whileHeld(let lease) = self { try lease.checkHeld() }
             do throws(ZooKeeperError) {
@@ -45,10 +48,11 @@ enum RetryDeadline: Sendable {
                 }
                 if let deadline, ContinuousClock.now >= deadline {
                     guard let cause = error.code.isBusy ? error.code : error.causeOfTimeout else {
-                        throw .timedOut(lock ?? path, ahead: nil, holder: nil)
+                        throw Timeout(path: lock ?? path).error(of: client)
                     }
                     let detail = "the timeout expired: " + (cause.isBusy ? cause.advice : error.detail)
-                    throw .session(.timeout(causedBy: cause, operation: error.operation, path: path, detail: detail))
+                    throw client.behavior.error(
+                        forTimeout: .timeout(causedBy: cause, operation: error.operation, path: path, detail: detail))
                 }
                 await error.pauseIfBusy()
             }

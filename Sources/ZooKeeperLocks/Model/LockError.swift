@@ -1,17 +1,21 @@
 public import ZooKeeper
 
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
 /// The reason why a lock could not be acquired, or is no longer held.
+///
+/// Use its ``category`` to decide what to do, and match a case when you need its details.
 ///
 /// ```swift
 /// do {
-///     let lease = try await lock.acquire(timeout: .seconds(5))
-///     await lease.release()
+///     try await lock.withLock(timeout: .seconds(5)) { lease in try await stock.sell(token: lease.fencingToken) }
 /// } catch {
-///     switch error {
-///     case LockError.timedOut(_, let ahead, let holder):
-///         print(ahead.map { "still \($0) ahead, held by \(holder?.description ?? "unknown")" } ?? "no response")
-///     default: throw error
-///     }
+///     guard let error = error as? LockError, error.category == .busy else { throw error }
+///     print(error)
 /// }
 /// ```
 ///
@@ -24,8 +28,11 @@ public import ZooKeeper
 ///   avoid the crash, add a final `catch { throw error }`.
 public indirect enum LockError: Error, Hashable, Sendable {
     /// The lock was not acquired before the timeout. When the queue was last read, `ahead` contenders were ahead of the
-    /// caller, and `holder` was the first of them. Both are `nil` if the caller never reached the queue. The caller
-    /// leaves no znode in the queue.
+    /// caller, and `holder` was the first of them. If the caller waited behind other calls of its client and never read
+    /// the queue, `ahead` counts only those. The caller leaves no znode in the queue.
+    ///
+    /// With the behaviour version `.v2`, this case means that the lock was busy. With `.v1`, it also reports an outage
+    /// or a backlog in the client, and `ahead` is then `nil` unless the caller had reached the queue.
     ///
     /// If the client knows why a call could not reach the queue in time, it throws ``session(_:)`` with that code
     /// instead: `throttled`, `notReadOnly`, `sessionMoved`, `tooManySessions` or `tooManyEphemeralNodes`.
@@ -76,6 +83,11 @@ extension LockError {
         default: false
         }
     }
+
+    /// Whether methods such as `tryAcquire` return `nil` instead of this error.
+    var isReportedAsNil: Bool {
+        if case .session(let error) = self, error.isAlwaysThrown { false } else { isTimeout }
+    }
 }
 
 extension LockError: CustomStringConvertible {
@@ -117,4 +129,8 @@ extension LockError: CustomStringConvertible {
         case .session(let error): "\(error)"
         }
     }
+}
+
+extension LockError: LocalizedError {
+    public var errorDescription: String? { description }
 }

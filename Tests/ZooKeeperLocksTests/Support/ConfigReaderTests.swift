@@ -28,6 +28,15 @@ import ZooKeeper
         #expect(few.credentials.isEmpty && !few.followsReconfiguration)
     }
 
+    @Test func behaviorVersionIsReadAndAnUnknownOneIsRejected() throws {
+        #expect(try read(["ZOOKEEPER_SERVERS": "zk1"]).behaviorVersion == .v1)
+        #expect(try read(["ZOOKEEPER_SERVERS": "zk1", "ZOOKEEPER_BEHAVIOR_VERSION": "v2"]).behaviorVersion == .v2)
+        #expect(try read("behavior.version", 2).behaviorVersion == .v2)
+        for value in ["v3", "", true] as [ConfigValue] {
+            #expect(throws: ZooKeeperError.self) { try read("behavior.version", value) }
+        }
+    }
+
     private func read(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws -> ZooKeeperClient.Configuration {
         try .init(config: ConfigReader(provider: InMemoryProvider(values: ["servers": "zk1", key: value])))
     }

@@ -142,6 +142,17 @@ extension SessionKeeper {
 }
 
 extension ZooKeeperClient {
+    /// How long the client has been disconnected, or has had requests pending without any response.
+    package var silence: Duration {
+        let start =
+            keeper.broadcast.disconnectedSince ?? keeper.currentSession?.core.withLock(\.requests.unansweredSince)
+        return start.map { .now - $0 } ?? .zero
+    }
+
+    /// Whether the client is connected to a server that responds. The limit is below the second for which a lock call
+    /// waits for its cleanup, so that a call which has timed out detects a silent server by itself.
+    package var isServerResponding: Bool { state == .connected && silence < .milliseconds(500) }
+
     /// Returns the description of a timeout, followed by the reasons why the servers are unavailable, if any are known.
     package func explaining(_ timeout: String) -> String { keeper.explaining(timeout) }
 

@@ -75,7 +75,8 @@ struct PathReplacement: Sendable {
         let requestDeadline = ContinuousClock.now + client.configuration.requestTimeout
         let limit = deadline.map { min(requestDeadline, max($0, .now + .seconds(1))) } ?? requestDeadline
         do throws(LockError) {
-            return try await RetryDeadline.until(limit).perform(on: path) { () async throws(ZooKeeperError) in
+            return try await RetryDeadline.until(limit).perform(with: client, on: path) {
+                () async throws(ZooKeeperError) in
                 try await client.sync(path)
                 guard try await client.exists(lease.node) == nil, let found = try await client.getIfExists(path) else {
                     return false

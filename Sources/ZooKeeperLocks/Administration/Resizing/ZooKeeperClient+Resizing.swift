@@ -34,7 +34,7 @@ extension ZooKeeperClient {
     public func changePermits(
         of path: String, to permits: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
-        let begin = ContinuousClock.now
+        let (begin, timeout) = (ContinuousClock.now, behavior.timeout(timeout))
         let retry = RetryDeadline(timeout)
         let semaphore = try wrappingErrors { () throws(ZooKeeperError) in
             try self.semaphore(
@@ -77,7 +77,7 @@ extension ZooKeeperClient {
     public func changeStripes(
         of path: String, to stripes: Int, acl: [ACL] = [.open], timeout: Duration? = nil
     ) async throws(LockError) {
-        let begin = ContinuousClock.now
+        let (begin, timeout) = (ContinuousClock.now, behavior.timeout(timeout))
         let retry = RetryDeadline(timeout)
         let options = Self.resizeOptions(acl, "resizing to \(stripes) stripes")
         let lock = try wrappingErrors { () throws(ZooKeeperError) in
@@ -134,7 +134,7 @@ extension ZooKeeperClient {
 
     /// Returns the path's ACL, or `nil` if the path has been deleted.
     private func currentACL(of path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> [ACL]? {
-        try await retry.perform(on: path) { () async throws(ZooKeeperError) -> [ACL]? in
+        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) -> [ACL]? in
             do throws(ZooKeeperError) {
                 let acl = try await acl(of: path).acl
                 try acl.checkHashes(of: path)
@@ -147,7 +147,7 @@ extension ZooKeeperClient {
     }
 
     private func hasReserve(_ path: NodePath, _ retry: RetryDeadline) async throws(LockError) -> Bool {
-        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) in
             PermitReserve(try await childrenIfExists(path) ?? []).permits > 0
         }
     }
@@ -158,7 +158,7 @@ extension ZooKeeperClient {
     private func storedData(
         _ path: NodePath, orCreate data: [UInt8], _ acl: [ACL], _ retry: RetryDeadline
     ) async throws(LockError) -> [UInt8]? {
-        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+        try await retry.perform(with: self, on: path) { () async throws(ZooKeeperError) in
             while true {
                 if let (found, stat) = try await getIfExists(path) {
                     guard found.isEmpty else { return found }

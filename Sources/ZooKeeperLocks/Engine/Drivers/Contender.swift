@@ -32,7 +32,7 @@ final class Contender: Sendable {
         let reason: QueueMachine.ExitReason
         let ahead: QueueView.Ahead?
         let path: NodePath
-        /// Why a contender that timed out was still waiting in the client.
+        /// What delayed a contender that timed out in the client.
         let admissionDelay: AdmissionDelay?
 
         init(reason: QueueMachine.ExitReason, ahead: QueueView.Ahead?, path: NodePath, admissionDelay: AdmissionDelay?)
@@ -110,10 +110,10 @@ final class Contender: Sendable {
 
     /// Enters the queue, and resumes `waiter` when there is an outcome.
     ///
-    /// - Parameter timeout: The maximum time to wait. With zero, the lock is acquired only if it is free, and the
-    ///   client's request timeout limits the wait.
+    /// - Parameter timeout: The maximum time to wait. With zero, the lock is acquired only if it is free, and
+    ///   ``Behavior/responseLimit`` limits the wait for the servers.
     @inline(never) func wait(_ waiter: UnsafeContinuation<Void, Never>, within timeout: Duration?) {
-        let limit = timeout == .zero ? client.configuration.requestTimeout : timeout
+        let limit = timeout == .zero ? client.behavior.responseLimit : timeout
         let hasOutcome = state.withLock { state in
             guard !state.hasOutcome else { return true }
             state.waiter = waiter
@@ -186,9 +186,11 @@ final class Contender: Sendable {
     var exitInfo: ExitInfo? { state.withLock { $0.exitInfo } }
 
     /// Returns the error for a wait that did not acquire the lock.
-    @inline(never) func error() async -> LockError {
+    ///
+    /// - Parameter delay: What delayed the caller before this contender was created.
+    @inline(never) func error(after delay: AdmissionDelay? = nil) async -> LockError {
         var ahead: QueueView.Ahead?
-        let error = error(behind: &ahead)
+        let error = error(behind: &ahead, after: delay)
         guard let ahead, case .timedOut(let path, _, _) = error else { return error }
         return .timedOut(path, ahead: ahead.count, holder: await fetchHolder(ahead, in: path))
     }
@@ -196,7 +198,7 @@ final class Contender: Sendable {
     /// This is not async, because its large frame would cost each call that times out an allocation.
     ///
     /// - Parameter ahead: Set if the error should name the holder.
-    @inline(never) private func error(behind ahead: inout QueueView.Ahead?) -> LockError {
+    @inline(never) private func error(behind ahead: inout QueueView.Ahead?, after delay: AdmissionDelay?) -> LockError {
         guard let exitInfo else { return .cancelled(path) }
         let path = exitInfo.path
         switch exitInfo.reason {
@@ -213,16 +215,14 @@ final class Contender: Sendable {
         case .unsatisfiable(let reason):
             return lockQueue.error(reason)
         case .timedOut where onlyIfAvailable:
-            return lockQueue.noResponseError(on: path)
-        case .timedOut where exitInfo.ahead == nil:
-            return lockQueue.timeoutError(on: path, delay: exitInfo.admissionDelay)
-        case .timedOut, .unavailable, .released:
-            // With no contender ahead, the wait was for a quorum write.
-            if exitInfo.ahead?.count == 0, let error = client.timeoutError(operation: "acquire", path: path) {
-                return .session(error)
-            }
-            if !onlyIfAvailable { ahead = exitInfo.ahead }
-            return .timedOut(path, ahead: exitInfo.ahead?.count, holder: nil)
+            return Timeout(path: path, delay: exitInfo.admissionDelay).noResponseError(of: client)
+        case .timedOut:
+            ahead = exitInfo.ahead
+            return Timeout(
+                path: path, ahead: ahead?.count, hasWaited: driver.hasWaited, delay: delay ?? exitInfo.admissionDelay
+            ).error(of: client)
+        case .unavailable, .released:
+            return .timedOut(path, ahead: exitInfo.ahead?.count ?? 1, holder: nil)
         }
     }
 

@@ -41,7 +41,7 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// The room that the contender's znodes take in its session.
     var reservedBytes: Int { get }
 
-    /// Why the contender is still waiting in the client, if that is known.
+    /// What has delayed the contender in the client, if anything.
     var admissionDelay: AdmissionDelay? { get }
 
     /// Whether the contender has left every queue.

@@ -118,28 +118,6 @@ final class LockQueue: Sendable {
         return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
     }
 
-    /// Returns the error for a caller that does not wait for other contenders, but timed out waiting for the server.
-    func noResponseError(on path: NodePath) -> LockError {
-        .session(
-            ZooKeeperError(
-                .requestTimedOut, operation: "acquire", path: path,
-                detail: client.explaining("no response within \(client.configuration.requestTimeout)")))
-    }
-
-    /// Returns the error for a wait that timed out without a position in the queue.
-    ///
-    /// - Parameter delay: Why the contender was still waiting in the client, if it was.
-    func timeoutError(on path: NodePath, delay: AdmissionDelay?) -> LockError {
-        switch delay {
-        case .contenders(let count): .timedOut(path, ahead: count, holder: nil)
-        case .noRoom(let failure):
-            .session(.timeout(causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail))
-        case nil:
-            client.timeoutError(operation: "acquire", path: path).map { .session($0) }
-                ?? .timedOut(path, ahead: nil, holder: nil)
-        }
-    }
-
     func validate(timeout: Duration?) throws(LockError) {
         guard let timeout, timeout < .zero else { return }
         throw .session(
@@ -163,7 +141,7 @@ func unlessTimedOut<Held: Sendable>(
     do throws(LockError) {
         return try await LockSpan.expectingTimeout(acquire)
     } catch {
-        if error.isTimeout { return nil }
+        if error.isReportedAsNil { return nil }
         throw error
     }
 }

@@ -17,10 +17,12 @@ extension LockQueue {
 
     /// Joins the lease of an enclosing scope if it covers the requested claim, and acquires a new lease otherwise.
     ///
-    /// - Parameter acquire: Acquires a lease within the remaining timeout. `outer` is the enclosing scope that does not
-    ///   cover the claim, if there is one.
+    /// - Parameters:
+    ///   - mayOutlastScope: Whether the enclosing scope can end while this call waits, so that there is no deadlock.
+    ///   - acquire: Acquires a lease within the remaining timeout. `outer` is the enclosing scope that does not cover the
+    ///     claim, if there is one.
     func joinOrAcquire(
-        timeout: Duration?, file: String, line: Int,
+        timeout: Duration?, mayOutlastScope: Bool = false, file: String, line: Int,
         _ acquire: (Duration?, _ outer: ReentrantScope?) async throws(LockError) -> Lease
     ) async throws(LockError) -> BodyLease {
         // An invalid timeout is passed on to `acquire`, which rejects it.
@@ -32,7 +34,7 @@ extension LockQueue {
         var enclosing: ReentrantScope?
         while let outer = ReentrantScope.innermost[.init(self)]?.nearestOpen {
             guard outer.claim.covers(policy.claim) else {
-                try checkForDeadlock(inside: outer)
+                if !mayOutlastScope { try checkForDeadlock(inside: outer) }
                 enclosing = outer
                 break
             }
@@ -42,7 +44,7 @@ extension LockQueue {
         return BodyLease(lease: lease, scope: ReentrantScope(lease, of: self, within: enclosing))
     }
 
-    /// - Returns: `nil` if the scope has ended in the meantime.
+    /// - Returns: `nil` if the scope has ended in the meantime, or no longer covers the claim.
     func join(
         _ outer: ReentrantScope, until deadline: ContinuousClock.Instant?, file: String, line: Int
     ) async throws(LockError) -> BodyLease? {
@@ -67,15 +69,13 @@ extension LockQueue {
         case .timedOut(let ahead):
             throw .timedOut(path, ahead: ahead, holder: Holder(node: lease.node, owner: nil))
         case .admitted:
-            // The holder may have called `release()` in the meantime, and another client may now hold the lock.
-            guard outer.lease != nil else {
+            // In the meantime, the holder may have released the lock, or downgraded to a reader.
+            guard outer.lease != nil, outer.claim.covers(policy.claim) || lease.currentLoss() != nil else {
                 outer.leave(policy.claim)
                 return nil
             }
             do throws(LockError) {
                 try checkNotLost()
-                // The holder may have downgraded to a reader in the meantime.
-                if !outer.claim.covers(policy.claim) { try checkForDeadlock(inside: outer) }
             } catch {
                 outer.leave(policy.claim)
                 throw error

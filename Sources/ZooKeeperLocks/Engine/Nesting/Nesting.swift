@@ -68,12 +68,15 @@ struct Nesting {
     }
 
     /// Returns a lease that has to be released before a request for `paths` can be granted; `nil` if there is none.
-    func conflict(with policy: QueuePolicy, on paths: [NodePath]) -> Conflict? {
+    ///
+    /// - Parameter includingReaders: Whether a reader conflicts with another, as it does if a writer is queued between
+    ///   them.
+    func conflict(with policy: QueuePolicy, on paths: [NodePath], includingReaders: Bool = false) -> Conflict? {
         let requested = Set(paths)
         for (lease, _) in entries.reversed() {
             guard let path = lease.contender.driver.paths.first(where: requested.contains) else { continue }
             switch (lease.claim, policy.claim) {
-            case (.read, .read): continue
+            case (.read, .read) where !includingReaders: continue
             case (.permits, .permits(let count)):
                 let held = HeldPermits(of: leases(on: path))?.permits ?? 0
                 if held + count <= policy.permits ?? 0 { continue }

@@ -61,7 +61,7 @@ struct WaitPlan: Sendable {
         let requested = paths ?? [lockQueue.path]
         if timeout != nil {
             obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map { .ownLease($0) }
-        } else if let conflict = held.conflict(with: lockQueue.policy, on: requested) {
+        } else if let conflict = held.conflict(with: lockQueue.policy, on: requested, includingReaders: true) {
             try Self.checkForSelfDeadlock(lockQueue, paths: paths, holding: held)
             let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
                 guard conflict.lease.isHeld else { return }
@@ -88,6 +88,9 @@ struct WaitPlan: Sendable {
 
     /// Adds the cause to a timeout error if it was known from the start that the wait could not succeed.
     @inline(never) func explaining(_ error: LockError) -> LockError {
+        if case .shutdown = obstacle, case .session(let cause) = error, cause.code == .requestTimedOut {
+            return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: cause.path))
+        }
         guard case .timedOut(let path, let ahead, var holder) = error else { return error }
         switch obstacle {
         case .shutdown: return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: path))

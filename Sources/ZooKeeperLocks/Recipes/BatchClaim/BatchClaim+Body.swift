@@ -12,8 +12,8 @@ extension BatchClaim {
     /// can see in ``ClaimedItem/attempt`` and ``ClaimedItem/previousOwner``.
     ///
     /// - Throws: Any error thrown by ``claim(_:upTo:timeout:file:line:)`` or by `body`. If the batch is lost, throws
-    ///   ``LockError/lost(_:_:token:)`` for one of the lost items, unless the body threw an error other than
-    ///   `CancellationError`.
+    ///   ``LockError/lost(_:_:token:)`` for one of the lost items. With the behaviour version `.v1`, an error of
+    ///   the body's own takes precedence.
     public func withBatch<R>(
         of items: [String],
         upTo count: Int,
@@ -23,8 +23,31 @@ extension BatchClaim {
         line: Int = #line,
         _ body: (ClaimedBatch) async throws -> sending R
     ) async throws -> sending R {
-        let batch = try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+        let batch = try await client.behavior.untyped {
+            try await claim(items, upTo: count, timeout: timeout, file: file, line: line)
+        }
         return try await batch.run(body, isolation: isolation)
+    }
+}
+
+extension ClaimedBatch {
+    /// Runs `body` with this batch, and then releases the remaining items.
+    ///
+    /// This is the second half of ``BatchClaim/withBatch(of:upTo:timeout:isolation:file:line:_:)``. Losing the batch
+    /// cancels `body`.
+    ///
+    /// - Throws: The errors that `withBatch` throws once it has claimed the items. If the batch has been lost, or another
+    ///   body has been started with it, the method throws without running `body`.
+    public func runAndRelease<R>(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: (ClaimedBatch) async throws -> sending R
+    ) async throws -> sending R {
+        try await reservedForBody().run(body, isolation: isolation)
+    }
+
+    func reservedForBody() throws(LockError) -> ClaimedBatch {
+        try reserveForBody(at: path)
+        return self
     }
 }
 

@@ -107,7 +107,8 @@ public struct BatchClaim: Sendable {
     ///   - items: Any number of distinct item names. Each must be a valid znode name without a slash, of at most
     ///     ``maximumItemLength`` bytes.
     ///   - count: The maximum number of items to claim. Must not be negative.
-    ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout.
+    ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout. With the
+    ///     behaviour version `.v2`, it can be zero, which allows as much time as a `tryAcquire()` call has.
     ///   - file: The caller's file, which is logged if the batch is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.
     /// - Returns: The batch of claimed items, which can be empty.
@@ -117,6 +118,8 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
+        var timeout = client.behavior.timeout(timeout)
+        if timeout == .zero, client.behavior.acceptsClaimWithoutWait { timeout = client.behavior.responseLimit }
         if let error = validationError(items, count, timeout) { throw .session(error) }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
@@ -153,7 +156,7 @@ public struct BatchClaim: Sendable {
             self, items, count: reserved, in: session, timeout: (deadline - .now, Uptime(deadline)))
         var result: ClaimedBatch?
         defer { admission.end(with: result) }
-        if case .failure(let failure) = await admission.wait(until: deadline) { return .failure(failure) }
+        if case .failure(let failure) = await admission.wait(until: deadline, in: client) { return .failure(failure) }
         let run = ClaimRun(
             self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
         switch await run.run() {
@@ -189,8 +192,9 @@ public struct BatchClaim: Sendable {
     private func error(_ failure: RequestFailure) -> LockError {
         if failure.code == .cancelled { return .cancelled(path) }
         let cause = failure.code == .requestTimedOut ? client.timeoutError(operation: "batch claim", path: path) : nil
-        return .session(
-            cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path))
+        var error = cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
+        if cause == nil, failure == ClaimAdmission.backlog { error.diagnosis = .backlog }
+        return .session(error)
     }
 
     private func session(by deadline: ContinuousClock.Instant) async throws(LockError) -> Session {

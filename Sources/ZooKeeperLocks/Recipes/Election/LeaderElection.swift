@@ -122,7 +122,8 @@ public struct LeaderElection: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await campaign(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await client.behavior.untyped { try await campaign(timeout: timeout, file: file, line: line) }.run(
+            body, isolation: isolation)
     }
 
     /// Waits until this candidate becomes the leader. It remains the leader until you call ``Lease/resign()`` or the

@@ -54,10 +54,12 @@ public struct KeyedLock: Sendable {
     /// - Throws: `ZooKeeperError` with the code `invalidArgument` if the key is empty or too long.
     public func path(of key: String) throws(ZooKeeperError) -> NodePath { try Self.path(of: key, under: path) }
 
-    package static func path(of key: String, under path: NodePath) throws(ZooKeeperError) -> NodePath {
+    package static func path(
+        of key: String, under path: NodePath, operation: String = "keyed lock"
+    ) throws(ZooKeeperError) -> NodePath {
         guard (1...Self.maximumKeyLength).contains(key.utf8.count) else {
             throw ZooKeeperError(
-                .invalidArgument, operation: "keyed lock", path: path,
+                .invalidArgument, operation: operation, path: path,
                 detail:
                     "a key must have between 1 and \(Self.maximumKeyLength) bytes, but this one has \(key.utf8.count)")
         }
@@ -98,8 +100,9 @@ public struct KeyedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line).run(
-            body, isolation: isolation)
+        try await client.behavior.untyped {
+            try await checkedLock(key).joinOrAcquire(timeout: timeout, file: file, line: line)
+        }.run(body, isolation: isolation)
     }
 
     /// Runs `body` under the lock for `key` if it is free, and returns `nil` otherwise.
@@ -331,7 +334,7 @@ public struct KeyedLock: Sendable {
         try await multiLock(keys).tryAcquire(timeout: timeout, file: file, line: line)
     }
 
-    private func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
+    func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
         do {
             return try lock(for: key)
         } catch {
@@ -339,7 +342,7 @@ public struct KeyedLock: Sendable {
         }
     }
 
-    private func multiLock(_ keys: [String]) throws(LockError) -> MultiLock {
+    func multiLock(_ keys: [String]) throws(LockError) -> MultiLock {
         do {
             return try MultiLock(
                 keys.map(path(of:)), stripes: nil, client: client, options: options, keyedParent: path,

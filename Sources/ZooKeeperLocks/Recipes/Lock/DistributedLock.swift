@@ -84,6 +84,7 @@ public struct DistributedLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
+        let timeout = client.behavior.timeout(timeout)
         guard let share else {
             return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
         }
@@ -95,7 +96,7 @@ public struct DistributedLock: Sendable {
     /// not for other contenders.
     ///
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` except `timedOut`, or
-    ///   ``LockError/session(_:)`` if the server does not respond within the client's request timeout.
+    ///   ``LockError/session(_:)`` if the server does not respond in time.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
@@ -108,9 +109,9 @@ public struct DistributedLock: Sendable {
     /// ```
     ///
     /// - Parameters:
-    ///   - timeout: The maximum total time to wait. The result is also `nil` if no server can be reached in that time.
-    ///     With a timeout of zero, the lock is acquired only if it is free, and the call throws
-    ///     ``LockError/session(_:)`` if no server responds within the request timeout.
+    ///   - timeout: The maximum total time to wait. With a timeout of zero, the lock is acquired only if it is free. If
+    ///     no server responds in time, the call throws ``LockError/session(_:)``. With the behaviour version `.v1`, it
+    ///     does so only for a timeout of zero, and otherwise returns `nil`.
     ///   - file: The caller's file, which is logged if the lease is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`. If a shutdown
@@ -142,9 +143,9 @@ public struct DistributedLock: Sendable {
     ///   - line: The caller's line, which is logged with `file`.
     ///   - body: The work to perform while the lock is held. It receives the lease.
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`. Throws
-    ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body finished, unless the body threw an error
-    ///   other than `CancellationError`. Cancelling the calling task cancels the body, and this method then passes on
-    ///   the body's result or error.
+    ///   ``LockError/lost(_:_:token:)`` if the lock was lost before the body finished. Cancelling the calling task
+    ///   cancels the wait or the body, and this method then throws `CancellationError` unless the body returns a result.
+    ///   For the errors of `.v1`, see <doc:Configuration#Behaviour-versions>.
     public func withLock<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -152,7 +153,8 @@ public struct DistributedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
+            body, isolation: isolation)
     }
 
     /// Runs `body` while holding the lock, if the lock is free. Otherwise, returns `nil` without running `body`.
@@ -200,7 +202,7 @@ public struct DistributedLock: Sendable {
         guard queue.configuration.isReentrant else {
             return LockQueue.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
         }
-        return try await queue.joinOrAcquire(timeout: timeout, file: file, line: line) {
+        return try await queue.joinOrAcquire(timeout: client.behavior.timeout(timeout), file: file, line: line) {
             remaining, _ async throws(LockError) in
             try await acquire(timeout: remaining, file: file, line: line)
         }

@@ -1,7 +1,9 @@
 extension DistributedLock: Lockable {
     /// Waits until the lock is acquired.
     @_disfavoredOverload
-    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+    public func acquireLease(timeout: Duration?) async throws -> Lease {
+        try await newLease(timeout: timeout, file: #fileID, line: #line)
+    }
 
     /// Runs `body` while holding the lock.
     public func withLease<R>(
@@ -15,7 +17,9 @@ extension DistributedLock: Lockable {
 extension DistributedReadWriteLock.Side: Lockable {
     /// Waits until this side of the lock is acquired.
     @_disfavoredOverload
-    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+    public func acquireLease(timeout: Duration?) async throws -> Lease {
+        try await newLease(timeout: timeout, file: #fileID, line: #line)
+    }
 
     /// Runs `body` while holding this side of the lock.
     public func withLease<R>(
@@ -29,7 +33,9 @@ extension DistributedReadWriteLock.Side: Lockable {
 extension DistributedSemaphore: Lockable {
     /// Waits until one permit is acquired.
     @_disfavoredOverload
-    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+    public func acquireLease(timeout: Duration?) async throws -> Lease {
+        try await newLease(timeout: timeout, file: #fileID, line: #line)
+    }
 
     /// Runs `body` while holding one permit.
     public func withLease<R>(
@@ -43,7 +49,9 @@ extension DistributedSemaphore: Lockable {
 extension MultiLock: Lockable {
     /// Waits until all of the locks are acquired.
     @_disfavoredOverload
-    public func acquireLease(timeout: Duration?) async throws -> Lease { try await acquire(timeout: timeout) }
+    public func acquireLease(timeout: Duration?) async throws -> Lease {
+        try await newLease(timeout: timeout, file: #fileID, line: #line)
+    }
 
     /// Runs `body` while holding all of the locks.
     public func withLease<R>(

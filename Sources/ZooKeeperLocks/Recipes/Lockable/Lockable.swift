@@ -104,7 +104,7 @@ extension Lockable {
     }
 
     /// - Parameter timeout: `nil` if the caller passed none, which means that the call does not wait.
-    private func runIfAvailable<R>(
+    func runIfAvailable<R>(
         timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
         _ body: (Grant) async throws -> sending R
     ) async throws -> sending R? {
@@ -129,7 +129,7 @@ extension Lockable {
             }
         } catch {
             // A timeout that `body` throws belongs to another lock.
-            guard !isAcquired, (error as? LockError)?.isTimeout == true else { throw error }
+            guard !isAcquired, (error as? LockError)?.isReportedAsNil == true else { throw error }
             return nil
         }
     }

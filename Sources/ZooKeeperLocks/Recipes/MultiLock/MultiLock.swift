@@ -127,7 +127,7 @@ public struct MultiLock: Sendable {
         line: Int = #line
     ) async throws(LockError) -> Lease {
         let queue = try queue.withScopedLabel()
-        let plan = try WaitPlan(queue, paths: paths, timeout: timeout)
+        let plan = try WaitPlan(queue, paths: paths, timeout: client.behavior.timeout(timeout))
         return try await queue.wait(for: contender(queue, plan, onPosition: onPosition), plan, file: file, line: line)
     }
 
@@ -145,7 +145,7 @@ public struct MultiLock: Sendable {
     /// responses, but not for other contenders.
     ///
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` except `timedOut`, or
-    ///   ``LockError/session(_:)`` if the server does not respond within the client's request timeout.
+    ///   ``LockError/session(_:)`` if the server does not respond in time.
     public func tryAcquire(file: String = #fileID, line: Int = #line) async throws(LockError) -> Lease? {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
@@ -166,7 +166,7 @@ public struct MultiLock: Sendable {
     /// ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)`` or by `body`. Throws
-    ///   ``LockError/lost(_:_:token:)`` if any of the locks was lost and the body did not throw its own error.
+    ///   ``LockError/lost(_:_:token:)`` if any of the locks was lost.
     public func withLocks<R>(
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
@@ -174,7 +174,7 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await acquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await newLease(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding the locks, if all of them are free. Otherwise, returns `nil` without running `body`.
@@ -201,7 +201,7 @@ public struct MultiLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await tryAcquire(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
+        try await leaseIfAvailable(timeout: timeout, file: file, line: line)?.run(body, isolation: isolation)
     }
 }
 

@@ -28,8 +28,8 @@ public import ZooKeeper
 /// - the read lock while it holds the write lock;
 /// - the read lock while it holds the read lock, if a writer is queued between the two requests.
 ///
-/// A task started by the body counts as nested for as long as the body's lease is held, because the body might be
-/// waiting for that task. Use a detached task for work that the body does not wait for.
+/// The body's child tasks count as nested too. With the behaviour version `.v2`, a `Task { }` that the body starts waits
+/// like any other caller, so the body must not await it. With `.v1`, it counts as nested while the body holds the lock.
 ///
 /// A writer can become a reader by calling ``Lease/downgrade()``. A reader cannot be upgraded to a writer, because two
 /// readers that both tried to upgrade would deadlock.
@@ -74,6 +74,7 @@ public struct DistributedReadWriteLock: Sendable {
     /// The read side or the write side of a ``DistributedReadWriteLock``.
     public struct Side: Sendable {
         let queue: LockQueue
+        var client: ZooKeeperClient { queue.client }
 
         /// Waits until the lock is acquired. Behaves like ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
         ///
@@ -95,6 +96,7 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line
         ) async throws(LockError) -> Lease {
             guard let outer = enclosingLease else {
+                let timeout = client.behavior.timeout(timeout)
                 return try await queue.acquire(timeout: timeout, onPosition: onPosition, file: file, line: line)
             }
             try checkNesting(in: outer)
@@ -136,7 +138,8 @@ public struct DistributedReadWriteLock: Sendable {
             line: Int = #line,
             _ body: (Lease) async throws -> sending R
         ) async throws -> sending R {
-            try await joinOrAcquire(timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+            try await client.behavior.untyped { try await joinOrAcquire(timeout: timeout, file: file, line: line) }.run(
+                body, isolation: isolation)
         }
 
         /// Runs `body` while holding the lock, if the lock is available immediately. Otherwise, returns `nil` without
@@ -170,21 +173,26 @@ public struct DistributedReadWriteLock: Sendable {
         func joinOrAcquire(
             timeout: Duration?, onlyIfAvailable: Bool = false, file: String, line: Int
         ) async throws(LockError) -> LockQueue.BodyLease {
-            try await queue.joinOrAcquire(timeout: timeout, file: file, line: line) {
-                remaining, _ async throws(LockError) in
+            try await queue.joinOrAcquire(
+                timeout: client.behavior.timeout(timeout),
+                mayOutlastScope: queue.configuration.isReentrant && client.behavior.letsStartedTasksWait
+                    && enclosingLease == nil, file: file, line: line
+            ) { remaining, _ async throws(LockError) in
                 guard onlyIfAvailable else { return try await acquire(timeout: remaining, file: file, line: line) }
                 // If a nested reader is blocked by a writer, report the lock as unavailable instead of throwing
                 // `wouldDeadlock`.
                 if let lease = try await tryAcquire(file: file, line: line) { return lease }
-                throw .timedOut(queue.path, ahead: nil, holder: nil)
+                throw .timedOut(queue.path, ahead: 1, holder: nil)
             }
         }
 
-        /// The innermost lease on either side of this lock whose body contains or started the current task.
+        /// The innermost lease on either side of this lock that the current task must not wait for.
         private var enclosingLease: Lease? {
-            Nesting(of: queue.client).leases(on: queue.path).last {
-                $0.claim == .read || $0.claim == .write
-            }
+            let nesting = Nesting(of: client)
+            return (client.behavior.letsStartedTasksWait ? nesting.awaitingCurrentTask : nesting).leases(on: queue.path)
+                .last {
+                    $0.claim == .read || $0.claim == .write
+                }
         }
 
         private func checkNesting(in outer: Lease) throws(LockError) {

@@ -6,7 +6,7 @@ extension RunOnce {
     func retrying<R>(
         _ retry: RetryDeadline, _ operation: () async throws(ZooKeeperError) -> R
     ) async throws(LockError) -> R {
-        try await retry.perform(on: path, lock: lock.path, operation)
+        try await retry.perform(with: client, on: path, lock: lock.path, operation)
     }
 
     // MARK: Reading the result

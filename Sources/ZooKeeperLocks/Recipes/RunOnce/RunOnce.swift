@@ -148,6 +148,16 @@ public struct RunOnce: Sendable {
         line: Int = #line,
         _ compute: (Lease) async throws -> [UInt8]
     ) async throws -> [UInt8] {
+        try await client.behavior.untyped {
+            try await value(
+                within: client.behavior.timeout(timeout), isolation: isolation, file: file, line: line, compute)
+        }
+    }
+
+    private func value(
+        within timeout: Duration?, isolation: isolated (any Actor)?, file: String, line: Int,
+        _ compute: (Lease) async throws -> [UInt8]
+    ) async throws -> [UInt8] {
         if let timeout, timeout < .zero {
             throw LockError.session(
                 ZooKeeperError(

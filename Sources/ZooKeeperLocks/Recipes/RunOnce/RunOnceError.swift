@@ -1,5 +1,11 @@
 public import ZooKeeper
 
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
 /// An error specific to ``RunOnce``. Lock and session failures are reported as ``LockError`` instead.
 public enum RunOnceError: Error, Hashable, Sendable {
     /// The computation that the caller was waiting for failed in another process. See ``RunOnce/Failure/share``.
@@ -20,4 +26,8 @@ extension RunOnceError: CustomStringConvertible {
                 + "store the data elsewhere and return its location"
         }
     }
+}
+
+extension RunOnceError: LocalizedError {
+    public var errorDescription: String? { description }
 }

@@ -84,7 +84,7 @@ struct JobRunner {
     private func perform<R: Sendable>(_ request: @escaping @Sendable () async throws(ZooKeeperError) -> R) async throws
         -> R
     {
-        let task = Task { [path = job.path] in try await RetryDeadline.unlimited.perform(on: path, request) }
+        let task = Task { [job] in try await RetryDeadline.unlimited.perform(with: job.client, on: job.path, request) }
         await withTaskCancellationHandler {
             await ServiceShutdown.observe {
                 _ = await task.result

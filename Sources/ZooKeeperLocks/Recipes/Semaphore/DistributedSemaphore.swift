@@ -115,6 +115,7 @@ public struct DistributedSemaphore: Sendable {
         onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
     ) async throws(LockError) -> Lease {
         var queue = try queue(for: count)
+        let timeout = client.behavior.timeout(timeout)
         // A wait with a timeout cannot block indefinitely, so it skips the deadlock check.
         if timeout == nil,
             let held = scope?.heldPermits
@@ -154,6 +155,8 @@ public struct DistributedSemaphore: Sendable {
 
     /// Runs `body` while holding permits. Behaves like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
+    /// To pass a function as the only other argument, specify the count, as in `withPermits(1, export)`.
+    ///
     /// - Throws: Any error thrown by ``acquire(permits:timeout:onPosition:file:line:)`` or by `body`, or
     ///   ``LockError/lost(_:_:token:)`` if the permits are lost.
     public func withPermits<R>(
@@ -164,7 +167,8 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await joinOrAcquire(count, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await client.behavior.untyped { try await joinOrAcquire(count, timeout: timeout, file: file, line: line) }
+            .run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding permits, if they are free and no other contender is waiting. Otherwise, returns `nil`
@@ -194,7 +198,7 @@ public struct DistributedSemaphore: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await unlessTimedOut { () async throws(LockError) in
+        try await client.leaseUnlessTimedOut { () async throws(LockError) in
             try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
         }?.run(body, isolation: isolation)
     }
@@ -202,7 +206,7 @@ public struct DistributedSemaphore: Sendable {
     func joinOrAcquire(
         _ count: Int, timeout: Duration?, file: String, line: Int
     ) async throws(LockError) -> LockQueue.BodyLease {
-        let begin = ContinuousClock.now
+        let (begin, timeout) = (ContinuousClock.now, client.behavior.timeout(timeout))
         var queue = try queue(for: count)
         // During a rolling update, the path may have fewer permits than this process specifies.
         if let transition, options.isReentrant {

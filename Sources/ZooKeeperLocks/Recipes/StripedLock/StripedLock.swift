@@ -220,7 +220,8 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R {
-        try await joinOrAcquire(keys, timeout: timeout, file: file, line: line).run(body, isolation: isolation)
+        try await client.behavior.untyped { try await joinOrAcquire(keys, timeout: timeout, file: file, line: line) }
+            .run(body, isolation: isolation)
     }
 
     /// Runs `body` while holding the stripes of all `keys`, if all of them are free. Otherwise, returns `nil` without
@@ -249,7 +250,7 @@ public struct StripedLock: Sendable {
         line: Int = #line,
         _ body: (Lease) async throws -> sending R
     ) async throws -> sending R? {
-        try await unlessTimedOut { () async throws(LockError) in
+        try await client.leaseUnlessTimedOut { () async throws(LockError) in
             try await joinOrAcquire(keys, timeout: timeout, file: file, line: line)
         }?.run(body, isolation: isolation)
     }

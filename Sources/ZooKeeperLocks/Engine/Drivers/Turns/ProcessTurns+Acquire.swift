@@ -61,7 +61,7 @@ extension ProcessTurns {
         if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
             throw .timedOut(lockQueue.path, ahead: ahead, holder: nil)
         }
-        if let limit = timeout == .zero ? lockQueue.client.configuration.requestTimeout : timeout {
+        if let limit = timeout == .zero ? lockQueue.client.behavior.responseLimit : timeout {
             let due = ContinuousClock.now + limit.bounded
             waiter.setTimer(
                 TimerThread.shared.schedule(at: due) { [weak self, weak waiter] in
@@ -82,9 +82,12 @@ extension ProcessTurns {
         }
         switch waiter.outcome {
         case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
-        case .left(.timedOut, _) where timeout == .zero: throw lockQueue.noResponseError(on: lockQueue.path)
-        case .left(let reason, let ahead): throw await error(reason, ahead)
-        case .contenderExited(let reason, let contender): throw await error(reason, contender)
+        case .left(.timedOut, _) where timeout == .zero:
+            throw Timeout(path: lockQueue.path, delay: waitingContender?.driver.admissionDelay)
+                .noResponseError(of: lockQueue.client)
+        case .left(.timedOut, let ahead): throw await timeoutError(behind: ahead, after: waiter.delay)
+        case .left(let reason, _): throw error(reason)
+        case .contenderExited(let reason, let contender): throw await error(reason, contender, after: waiter.delay)
         case nil: throw .cancelled(lockQueue.path)
         }
     }
@@ -97,36 +100,40 @@ extension ProcessTurns {
         contender?.driver.cleanupTimedOut()
     }
 
-    /// Returns the error for a task that stopped waiting while other tasks in this process continue to wait.
-    private func error(_ reason: QueueMachine.ExitReason, _ localAhead: Int) async -> LockError {
-        guard reason == .timedOut else { return error(reason) }
+    /// Returns the error for a task that timed out while other tasks in this process continue to wait.
+    private func timeoutError(behind localAhead: Int, after delay: AdmissionDelay?) async -> LockError {
+        var timeout = Timeout(path: lockQueue.path, delay: delay)
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
-            return .timedOut(lockQueue.path, ahead: localAhead, holder: Holder(node: node, owner: owner))
+            (timeout.ahead, timeout.holder, timeout.hasWaited) = (localAhead, Holder(node: node, owner: owner), true)
+        } else if let contender = waitingContender {
+            if case .noRoom(let failure) = contender.driver.admissionDelay { timeout.delay = .noRoom(failure) }
+            timeout.delay = timeout.delay ?? contender.driver.admissionDelay
+            let position = contender.driver.lastKnownPosition
+            (timeout.ahead, timeout.hasWaited) = (position.map { $0.count + localAhead }, contender.driver.hasWaited)
+            timeout.holder = await contender.fetchHolder(position, in: lockQueue.path)
         }
-        let contender = waitingContender
-        guard let contender, let position = contender.driver.lastKnownPosition else {
-            return lockQueue.timeoutError(on: lockQueue.path, delay: contender?.driver.admissionDelay)
-        }
-        let holder = await contender.fetchHolder(position, in: lockQueue.path)
-        return .timedOut(lockQueue.path, ahead: position.count + localAhead, holder: holder)
+        return timeout.error(of: lockQueue.client)
     }
 
     /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
-    private func error(_ reason: QueueMachine.ExitReason, _ contender: Contender) async -> LockError {
-        guard contender.exitInfo == nil else { return await contender.error() }
+    private func error(
+        _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?
+    ) async -> LockError {
+        guard contender.exitInfo == nil else { return await contender.error(after: delay) }
         // The lock was granted after the last task had stopped waiting.
         await contender.release()
-        return error(reason)
+        guard reason == .timedOut else { return error(reason) }
+        return Timeout(path: lockQueue.path, ahead: 0, hasWaited: contender.driver.hasWaited, delay: delay)
+            .error(of: lockQueue.client)
     }
 
     private func error(_ reason: QueueMachine.ExitReason) -> LockError {
         switch reason {
         case .failed(let failure, let operation):
             .session(failure.error(operation: operation, path: lockQueue.path))
-        case .timedOut: .timedOut(lockQueue.path, ahead: 0, holder: nil)
-        case .unavailable: .timedOut(lockQueue.path, ahead: nil, holder: nil)
+        case .unavailable: .timedOut(lockQueue.path, ahead: 1, holder: nil)
         default: .cancelled(lockQueue.path)
         }
     }

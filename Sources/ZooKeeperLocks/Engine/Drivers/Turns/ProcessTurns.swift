@@ -98,7 +98,7 @@ final class ProcessTurns: Sendable {
                 position.ahead += ahead
                 onPosition(position)
             }
-            if let reason = waiter.setTicket(ticket) { leave(waiter, ticket, reason) }
+            if let reason = waiter.setTicket(ticket, behind: ahead) { leave(waiter, ticket, reason) }
             // Tasks that are already queued are notified when a shutdown begins. This check covers those that join
             // later.
             leaveIfShuttingDown(waiter)

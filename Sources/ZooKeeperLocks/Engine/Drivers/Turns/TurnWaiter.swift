@@ -15,6 +15,7 @@ final class TurnWaiter: Sendable {
         var continuation: UnsafeContinuation<Void, Never>?
         var outcome: Outcome?
         var ticket: UInt64?
+        var tasksAhead = 0
         var exitReason: QueueMachine.ExitReason?
         var timer: TimerThread.ID?
     }
@@ -36,6 +37,9 @@ final class TurnWaiter: Sendable {
     /// The reason why the task wants to stop waiting, or `nil` if it wants to continue.
     var exitReason: QueueMachine.ExitReason? { state.withLock { $0.exitReason } }
 
+    /// The tasks of this process that were ahead on arrival, if any.
+    var delay: AdmissionDelay? { state.withLock { $0.tasksAhead > 0 ? .contenders($0.tasksAhead) : nil } }
+
     /// Resumes `continuation` when there is an outcome.
     func wait(_ continuation: UnsafeContinuation<Void, Never>) {
         let hasOutcome = state.withLock { state in
@@ -48,9 +52,9 @@ final class TurnWaiter: Sendable {
     /// Stores the ticket that identifies the task in the local queue.
     ///
     /// - Returns: The exit reason if the task stopped waiting before it had a ticket; otherwise `nil`.
-    func setTicket(_ ticket: UInt64) -> QueueMachine.ExitReason? {
+    func setTicket(_ ticket: UInt64, behind tasksAhead: Int) -> QueueMachine.ExitReason? {
         state.withLock { state in
-            state.ticket = ticket
+            (state.ticket, state.tasksAhead) = (ticket, tasksAhead)
             return state.exitReason
         }
     }

@@ -1,11 +1,13 @@
 import Logging
 import ZooKeeper
 
-/// The reason why a call that has timed out was not admitted.
+/// What delayed a call in the client before it timed out.
 enum AdmissionDelay: Sendable {
     case noRoom(RequestFailure)
     /// The session already had this many contenders for the same lock.
     case contenders(Int)
+    /// The call had to wait for the entries of calls for other locks.
+    case backlog
 }
 
 /// Explains why calls are waiting in the client.
@@ -19,14 +21,34 @@ extension AdmissionQueue {
 
     private var neededBytes: Int { shortage.flatMap { calls[$0.place.ticket]?.demand.bytes } ?? 0 }
 
-    /// Returns `nil` if the call is admitted, or only waits for earlier entries.
+    /// Returns `nil` if the call was admitted immediately, and had no contender of this session ahead of it.
     func delay(of ticket: Ticket, _ conditions: AdmissionConditions) -> AdmissionDelay? {
-        guard let call = calls[ticket], call.stage == .queued else { return nil }
-        let lock = call.awaitedLock.flatMap { locks[$0] }
-        if let lock, shortage == nil || lock.waiters > 1 { return .contenders(lock.count) }
-        guard let shortage, window.hasRoom || shortage.place.ticket == ticket else { return nil }
-        let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
-        return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
+        guard let call = calls[ticket] else { return nil }
+        var ahead = call.contendersAhead
+        if call.stage == .queued {
+            let lock = call.awaitedLock.flatMap { locks[$0] }
+            if let lock, shortage == nil || lock.waiters > 1 { return .contenders(max(1, lock.count)) }
+            if let shortage, window.hasRoom || shortage.place.ticket == ticket {
+                let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
+                return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
+            }
+            ahead = max(ahead, contenders(aheadOf: call))
+        } else if call.stage == .entering, call.demand.kind == .shared {
+            // The calls of a burst arrive before the first of them has found the lock held.
+            ahead = max(ahead, contenders(aheadOf: call))
+        }
+        return ahead > 0 ? .contenders(ahead) : call.arrival != 0 ? .backlog : nil
+    }
+
+    /// Returns how many admitted calls show that `call` would have to wait for one of its locks.
+    func contenders(aheadOf call: Call) -> Int {
+        var ahead = 0
+        guard !locks.isEmpty else { return 0 }
+        call.demand.locks.forEach { id in
+            guard let lock = locks[id] else { return }
+            ahead = max(ahead, call.demand.kind == .exclusive ? lock.count : max(lock.exclusive, lock.blocked))
+        }
+        return ahead
     }
 
     func noRoomFailure(_ problem: String, _ conditions: AdmissionConditions) -> RequestFailure {

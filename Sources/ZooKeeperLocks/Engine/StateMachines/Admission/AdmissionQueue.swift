@@ -22,6 +22,8 @@ struct AdmissionQueue<Waiter> {
         var moves = 0
         /// The lock for which the call most recently had to stay in the client.
         var awaitedLock: Int?
+        /// The number of the session's contenders that the call found ahead of it on arrival.
+        var contendersAhead = 0
         var isLate = false
         var hasPassed = false
         /// The time of arrival, and later that of admission.
@@ -37,6 +39,8 @@ struct AdmissionQueue<Waiter> {
         var count = 0
         var exclusive = 0
         var waiters = 0
+        /// The waiters that have found the lock held.
+        var blocked = 0
         /// The timeout of a call that has expired since the lock's queue became long.
         var expiredTimeout: Duration?
     }
@@ -75,6 +79,7 @@ struct AdmissionQueue<Waiter> {
         _ conditions: AdmissionConditions
     ) -> (ticket: Ticket, verdict: Verdict) {
         var call = Call(demand: demand, since: conditions.now)
+        call.contendersAhead = contenders(aheadOf: call)
         if mayOvertake, queuedCount == 0, window.hasRoom, obstacle(for: call, conditions) == nil {
             count(&call, as: .entering, conditions)
             return (calls.insert(call), .admitted)
@@ -172,6 +177,7 @@ struct AdmissionQueue<Waiter> {
         func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
             (lock.count, lock.waiters) = (lock.count + admitted, lock.waiters + waiting)
+            lock.blocked += waiting - entering
             if isExclusive { lock.exclusive += admitted }
             let isLong = lock.waiters >= Self.longQueueLength
             lock.expiredTimeout = isLong ? expired ?? lock.expiredTimeout : hasLine ? lock.expiredTimeout : nil

@@ -34,7 +34,7 @@ package struct JobLedger: Sendable {
 
     /// Reads the job's state for ``begin(_:request:timetable:in:at:checksClock:holding:)``.
     func read(holding lease: Lease) async throws(LockError) -> JobState {
-        try await RetryDeadline.whileHeld(lease).perform(on: path) { () async throws(ZooKeeperError) in
+        try await RetryDeadline.whileHeld(lease).perform(with: client, on: path) { () async throws(ZooKeeperError) in
             try await store.readState()
         }
     }
@@ -51,13 +51,13 @@ package struct JobLedger: Sendable {
     ) async throws -> Attempt? {
         let retry = RetryDeadline.whileHeld(lease)
         var old = state
-        try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+        try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
             try await createIfMissing(&old.record)
             try await createIfMissing(&old.history)
             try await createIfMissing(&old.control)
         }
         if checksClock {
-            let time = try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+            let time = try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
                 try await readLeaderTime(rewriting: &old.record, holding: lease)
             }
             guard let time else { return nil }
@@ -75,7 +75,7 @@ package struct JobLedger: Sendable {
         store.add(&new.history, replacing: old.history, to: &transaction)
         store.add(&new.record, replacing: old.record, to: &transaction)
         store.add(&new.control, replacing: old.control, to: &transaction)
-        let isWritten = try await retry.perform(on: path) { () async throws(ZooKeeperError) in
+        let isWritten = try await retry.perform(with: client, on: path) { () async throws(ZooKeeperError) in
             try await commit(transaction, writing: new.history, holding: lease)
         }
         return isWritten ? Attempt(record: record, state: new) : nil
@@ -107,7 +107,7 @@ package struct JobLedger: Sendable {
             var writeError: LockError?
             do throws(LockError) {
                 var state = attempt.state
-                let isWritten = try await RetryDeadline.until(deadline).perform(on: path) {
+                let isWritten = try await RetryDeadline.until(deadline).perform(with: client, on: path) {
                     () async throws(ZooKeeperError) in
                     try await updateLatestAttempt(in: &state, holding: lease) {
                         $0.finished(after: duration, failure: failure, isCancelled: isCancelled)

@@ -1,0 +1,50 @@
+import ZooKeeper
+
+/// What is known about a wait that has timed out. It determines the cause, and from that the error.
+struct Timeout {
+    var path: NodePath
+    /// The number of contenders ahead in the latest listing of the queue, or `nil` if the call never saw the queue.
+    var ahead: Int?
+    var holder: Holder?
+    /// Whether the call found the lock held, although it may have reached the head of the queue since.
+    var hasWaited = false
+    var delay: AdmissionDelay?
+
+    /// Returns the error for a call that was prepared to wait for other contenders.
+    func error(of client: ZooKeeperClient) -> LockError {
+        let isResponding = client.isServerResponding
+        var ahead = ahead
+        var isBusy = ahead.map { $0 > 0 || hasWaited } ?? false
+        if case .contenders(let count) = delay, isResponding, !isBusy { (ahead, isBusy) = (ahead ?? count, true) }
+        if case .noRoom(let failure) = delay, ahead == nil {
+            return client.behavior.error(
+                forTimeout: .timeout(causedBy: failure.code, operation: "acquire", path: path, detail: failure.detail))
+        }
+        // With no contender ahead, the wait was for a quorum write.
+        if ahead ?? 0 == 0, let obstacle = client.timeoutError(operation: "acquire", path: path) {
+            return client.behavior.error(forTimeout: obstacle)
+        }
+        let timedOut = LockError.timedOut(path, ahead: ahead, holder: holder)
+        if isBusy, isResponding { return timedOut }
+        return client.behavior.error(forTimeout: cause(in: client, isResponding: isResponding), formerly: timedOut)
+    }
+
+    /// Returns the error for a call that does not wait for other contenders, but got no result from the servers.
+    func noResponseError(of client: ZooKeeperClient) -> LockError {
+        var error = cause(in: client, isResponding: client.isServerResponding)
+        error.causeOfTimeout = nil
+        return .session(error)
+    }
+
+    private func cause(in client: ZooKeeperClient, isResponding: Bool) -> ZooKeeperError {
+        let isBacklog = isResponding && delay != nil && ahead == nil
+        var error = ZooKeeperError.timeout(
+            causedBy: .requestTimedOut, operation: "acquire", path: path,
+            detail: isBacklog ? Self.backlogDetail : client.explaining("no response in time") + Self.outageRemedy)
+        if isBacklog { error.diagnosis = .backlog }
+        return error
+    }
+
+    static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"
+    private static let outageRemedy = "; check that the servers are reachable and have a quorum, or allow more time"
+}

@@ -1,0 +1,45 @@
+import ZooKeeper
+
+extension Lease {
+    /// Runs `body` under this lease, and then releases the lock, even if `body` throws.
+    ///
+    /// This is the second half of ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, for work that starts
+    /// elsewhere than the call that acquired the lock, such as the body of a streaming response. Losing the lock cancels
+    /// `body`.
+    ///
+    /// ```swift
+    /// let lease = try await lock.acquire(timeout: .seconds(2))
+    /// try await lease.runAndRelease { lease in try await stock.sell(token: lease.fencingToken) }
+    /// ```
+    ///
+    /// - Throws: The errors that `withLock` throws once it holds the lock. If the lease has been lost or released, or
+    ///   another body runs under it, the method throws without running `body`.
+    public func runAndRelease<R>(
+        isolation: isolated (any Actor)? = #isolation,
+        _ body: (Lease) async throws -> sending R
+    ) async throws -> sending R {
+        try await reservedForBody().run(body, isolation: isolation)
+    }
+
+    func reservedForBody() throws(LockError) -> Lease {
+        if currentLoss() == nil, isLockReleased { throw .released(path) }
+        try holder.reserveForBody(at: path)
+        return self
+    }
+}
+
+extension HeldResource {
+    /// Ensures that only one body runs under the resource, because the end of that body releases it.
+    func reserveForBody(at path: NodePath) throws(LockError) {
+        let isFirst = withHoldState { state in
+            defer { if state.bodyStage == .notStarted { state.bodyStage = .running } }
+            return state.bodyStage == .notStarted
+        }
+        guard !isFirst else { return }
+        throw .session(
+            ZooKeeperError(
+                .invalidArgument, operation: "runAndRelease", path: path,
+                detail:
+                    "another body has already been started; call this method once, on the result of acquire or claim"))
+    }
+}

@@ -1,0 +1,104 @@
+import Logging
+import ZooKeeper
+
+/// Everything in which the behaviour versions of the recipes differ. No other code in this module reads the version.
+struct Behavior {
+    fileprivate let client: ZooKeeperClient
+
+    private var isV1: Bool { client.configuration.behaviorVersion == .v1 }
+
+    // MARK: Timeouts
+
+    /// Returns the timeout to use for the caller's `timeout`. The recipes reject one that is still negative.
+    func timeout(_ timeout: Duration?) -> Duration? {
+        guard let timeout, timeout < .zero, !isV1 else { return timeout }
+        return .zero
+    }
+
+    /// Whether a batch claim accepts a timeout of zero.
+    var acceptsClaimWithoutWait: Bool { !isV1 }
+
+    /// When a call that does not wait for other contenders stops waiting for the servers, if that can be before the
+    /// request timeout.
+    var responseDeadline: ContinuousClock.Instant? { isV1 ? nil : .now + responseLimit }
+
+    /// How long a call that does not wait for other contenders waits for the servers.
+    var responseLimit: Duration {
+        guard !isV1 else { return client.configuration.requestTimeout }
+        // A failover fits in the pause that a holder tolerates. After that, a call gets only enough time to report a
+        // closed client or a rejected credential, or to notice that the servers are back.
+        let failover = max(client.sessionTimeout / 4, .seconds(1))
+        return min(client.configuration.requestTimeout, max(failover - client.silence, .milliseconds(50)))
+    }
+
+    /// Returns the error for a wait that timed out for another reason than a busy lock.
+    ///
+    /// - Parameter former: The error of `.v1`, if that does not report the cause.
+    func error(forTimeout cause: @autoclosure () -> ZooKeeperError, formerly former: LockError? = nil) -> LockError {
+        guard !isV1 else { return former ?? .session(cause()) }
+        var error = cause()
+        error.isAlwaysThrown = true
+        return .session(error)
+    }
+
+    // MARK: Cancellation and loss
+
+    /// Runs the wait of a method with untyped `throws`.
+    @inline(__always) func untyped<Held>(_ wait: () async throws -> Held) async throws -> Held {
+        do {
+            return try await wait()
+        } catch {
+            throw untyped(error)
+        }
+    }
+
+    /// A graceful shutdown ends a wait just before `cancelWhenGracefulShutdown` cancels the task, or just after. Both
+    /// orders must give the same error.
+    @inline(never) private func untyped(_ error: any Error) -> any Error {
+        guard !isV1, Task.isCancelled || ServiceShutdown.hasBegun else { return error }
+        return error.isCancellation || (error as? LockError)?.category == .shuttingDown ? CancellationError() : error
+    }
+
+    /// Returns the error for the caller of a body that has thrown `error`.
+    ///
+    /// - Parameters:
+    ///   - loss: Set if the lock was lost before the body ended.
+    ///   - wasCancelled: Whether the body's task had been cancelled when it threw.
+    @inline(never) func error(
+        forBodyError error: any Error, loss: LockError?, wasCancelled: Bool, on path: NodePath
+    ) -> any Error {
+        if let loss, error.isCancellation { return loss }
+        guard !isV1 else { return error }
+        // Database drivers and HTTP clients report a cancellation with errors of their own.
+        let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
+        guard loss != nil || isStopped else { return untyped(error) }
+        if !error.isCancellation, error as? LockError != loss || loss == nil {
+            client.configuration.logger.report(
+                .notice,
+                loss == nil
+                    ? "a body threw an error after it was cancelled" : "a body threw an error after its lock was lost",
+                metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.error": "\("\(error)".sanitized)"])
+        }
+        return loss ?? CancellationError()
+    }
+
+    // MARK: Nesting
+
+    /// Whether a `Task { }` that the body of a read-write lock started waits for that lock like any other caller.
+    var letsStartedTasksWait: Bool { !isV1 }
+}
+
+extension ZooKeeperClient {
+    var behavior: Behavior { Behavior(client: self) }
+}
+
+extension Error {
+    /// Whether the error only reports that the task was cancelled. This covers `CancellationError` and the errors that
+    /// this library throws on cancellation.
+    var isCancellation: Bool {
+        switch self as any Error {
+        case is CancellationError, ZooKeeperError.Code.cancelled, LockError.cancelled: true
+        default: false
+        }
+    }
+}

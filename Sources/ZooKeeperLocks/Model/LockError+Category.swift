@@ -1,0 +1,55 @@
+import ZooKeeper
+
+extension LockError {
+    /// A group of errors that call for the same response. Later releases may add categories, so a `switch` needs a
+    /// `default` case. See <doc:LocksInAService>.
+    public struct Category: Hashable, Sendable, CustomStringConvertible {
+        /// The name of the category, such as `busy`.
+        public let description: String
+
+        /// Other contenders, in this or another process, held the lock or waited for it. Retry later.
+        public static let busy = Category(description: "busy")
+        /// This client has more lock calls than it can handle. Reduce its load, or retry on another instance.
+        public static let overloaded = Category(description: "overloaded")
+        /// The servers could not be reached, or did not respond in time. Retry later.
+        public static let unavailable = Category(description: "unavailable")
+        /// The client or the calling task's service is shutting down. Retry on another instance.
+        public static let shuttingDown = Category(description: "shuttingDown")
+        /// The calling task was cancelled.
+        public static let cancelled = Category(description: "cancelled")
+        /// The lock was lost while it was held. The work may or may not have taken effect, so retry it only if it is
+        /// idempotent.
+        public static let lost = Category(description: "lost")
+        /// The call itself is wrong, for example because its key is empty or it would deadlock. A retry cannot succeed.
+        public static let invalidUse = Category(description: "invalidUse")
+        /// An operator has to intervene, for example because a permission is missing, the servers reject a request, or
+        /// clients disagree about a semaphore's permits.
+        public static let misconfigured = Category(description: "misconfigured")
+    }
+
+    /// The kind of failure, which determines what the caller should do next.
+    ///
+    /// With the behaviour version `.v1`, ``timedOut(_:ahead:holder:)`` does not record why a call timed out. It counts as
+    /// ``Category/unavailable`` if `ahead` is `nil`, and otherwise as ``Category/busy``.
+    public var category: Category {
+        switch self {
+        case .timedOut(_, let ahead, _): ahead == nil ? .unavailable : .busy
+        case .cancelled: .cancelled
+        case .lost: .lost
+        case .released, .wouldDeadlock, .noContender, .notRevocable: .invalidUse
+        case .permitsDisagree, .stripesDisagree: .misconfigured
+        case .session(let error): Self.category(of: error)
+        }
+    }
+
+    private static func category(of error: ZooKeeperError) -> Category {
+        if let diagnosis = error.diagnosis { return diagnosis == .backlog ? .overloaded : .invalidUse }
+        switch error.code {
+        case .cancelled: return .cancelled
+        case .closed: return .shuttingDown
+        case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions: return .overloaded
+        case .invalidArgument, .invalidPath, .invalidACL, .dataTooLarge: return .invalidUse
+        default: return error.isRetriable ? .unavailable : .misconfigured
+        }
+    }
+}

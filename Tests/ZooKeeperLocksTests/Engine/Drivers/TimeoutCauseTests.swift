@@ -1,0 +1,170 @@
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// A timeout reports whether the lock was busy, the client had a backlog or the servers were unavailable.
+@Suite(.lightweight) struct TimeoutCauseTests {
+    private let short = Duration.milliseconds(30)
+
+    private func configuration(_ version: ZooKeeperClient.BehaviorVersion) -> ZooKeeperClient.Configuration {
+        var configuration = InterceptedEnsemble.patient
+        configuration.behaviorVersion = version
+        return configuration
+    }
+
+    /// Runs `call` while the entries of `others` fill the session's window, and the server responds to reads.
+    private func error(
+        behind others: [String], _ version: ZooKeeperClient.BehaviorVersion,
+        _ call: (ZooKeeperClient) async throws -> Void
+    ) async throws -> LockError? {
+        var error: LockError?
+        try await InterceptedEnsemble().with(configuration(version)) { client, _ in
+            let session = try #require(client.keeper.currentSession)
+            let waiter = IdleWaiter()
+            let reservations = try others.map { name in
+                let path = try NodePath(name)
+                var demand = AdmissionDemand(kind: .exclusive, path: path, bytes: 1)
+                demand.locks.add(path.hashValue)
+                return session.services.admission.request(demand, for: waiter, in: session).0
+            }
+            error = await #expect(throws: LockError.self) { try await call(client) }
+            for reservation in reservations { reservation.end() }
+        }
+        return error
+    }
+
+    private final class IdleWaiter: AdmissionWaiter {
+        func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {}
+    }
+
+    @Test(arguments: [ZooKeeperClient.BehaviorVersion.v1, .v2])
+    func callBehindContendersOfItsClientIsBusy(version: ZooKeeperClient.BehaviorVersion) async throws {
+        let error = try await error(behind: Array(repeating: "/hot", count: 64), version) { client in
+            try await client.lock("/hot").withLock(timeout: short) { _ in }
+        }
+        #expect(try error == .timedOut(NodePath("/hot"), ahead: 64, holder: nil))
+        #expect(error?.category == .busy)
+    }
+
+    @Test(arguments: OptionalRecipe.allCases)
+    func callBehindCallsForOtherLocksThrowsOverloaded(recipe: OptionalRecipe) async throws {
+        let error = try await error(behind: (0..<64).map { "/other-\($0)" }, .v2) { client in
+            _ = try await recipe.run(on: client, timeout: short)
+        }
+        #expect(error?.category == .overloaded)
+    }
+
+    @Test func backlogKeepsItsReleasedErrorInVersion1() async throws {
+        let others = (0..<64).map { "/other-\($0)" }
+        let wait = try await error(behind: others, .v1) { client in
+            #expect(try await client.lock("/lock").tryAcquire(timeout: short) == nil)
+            _ = try await client.lock("/lock").acquire(timeout: short)
+        }
+        #expect(try wait == .timedOut(NodePath("/lock"), ahead: nil, holder: nil))
+        let claim = try await error(behind: others, .v1) { client in
+            _ = try await client.batchClaim("/rows").claim(["a"], upTo: 1, timeout: short)
+        }
+        #expect(claim?.session?.code == .requestTimedOut && claim?.category == .overloaded)
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)), arguments: OptionalRecipe.allCases)
+    func heldLockReturnsNil(recipe: OptionalRecipe) async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(.v2)) { client in
+            try await ensemble.with { other in
+                _ = try await recipe.run(on: other, timeout: .seconds(600)) { _ in
+                    for timeout in [.milliseconds(300), Duration.zero, .seconds(-1)] {
+                        let result = try await recipe.run(on: client, timeout: timeout)
+                        #expect(result == nil)
+                    }
+                    return true
+                }
+            }
+            #expect(try await recipe.run(on: client, timeout: .seconds(-1)) == true)
+        }
+    }
+
+    @Test(arguments: OptionalRecipe.allCases, [ZooKeeperClient.BehaviorVersion.v1, .v2])
+    func outageThrowsOnlyInVersion2(recipe: OptionalRecipe, version: ZooKeeperClient.BehaviorVersion) async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(version)) { client in
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 == .suspended }
+            if version == .v1 { return #expect(try await recipe.run(on: client, timeout: short) == nil) }
+            let error = await #expect(throws: LockError.self) { try await recipe.run(on: client, timeout: short) }
+            #expect(error?.category == .unavailable)
+        }
+    }
+
+    /// The position in the queue is out of date, and the connection is still open.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(100))) func waiterWhoseServerFallsSilentThrowsUnavailable()
+        async throws
+    {
+        try await InterceptedEnsemble().with(configuration(.v2)) { client, interceptor in
+            let lock = try client.lock("/lock")
+            let held = try await lock.acquire()
+            let error = await #expect(throws: LockError.self) {
+                try await lock.acquire(timeout: .seconds(1)) { _ in interceptor.setRule { _ in .pause } }
+            }
+            #expect(error?.category == .unavailable)
+            interceptor.resume()
+            await held.release()
+        }
+    }
+
+    /// The request timeout is ten minutes, so the calls would outlast their limit if they waited for it.
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500)))
+    func callsThatDoNotWaitFailPromptlyDuringAnOutageAndRecover() async throws {
+        let ensemble = MemoryEnsemble()
+        try await ensemble.with(configuration(.v2).with(sessionTimeout: .seconds(8))) { client in
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 == .suspended }
+            var calls: [@Sendable () async throws -> Void] = OptionalRecipe.allCases.map { recipe in
+                { _ = try await recipe.run(on: client, timeout: .zero) }
+            }
+            calls.append { _ = try await client.runOnce("/once").value(timeout: .seconds(-1)) { _ in [] } }
+            calls.append { _ = try await client.batchClaim("/rows").claim(["a"], upTo: 1, timeout: .seconds(-1)) }
+            calls.append { try await client.changePermits(of: "/permits", to: 2, timeout: .seconds(-1)) }
+            for call in calls {
+                let error = await #expect(throws: LockError.self) { try await within(.seconds(120), call) }
+                #expect(error?.category == .unavailable)
+                #expect(client.behavior.responseLimit <= .milliseconds(100))
+            }
+            try await ensemble.reconnect(client)
+            _ = await first(of: client.states) { $0 == .connected }
+            try await client.lock("/lock").withLock { _ in }
+            #expect(client.behavior.responseLimit > .milliseconds(100))
+        }
+    }
+
+    @Test func callThatDoesNotWaitSurvivesAFailover() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(.v2)) { client in
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 == .suspended }
+            async let result = OptionalRecipe.lock.run(on: client, timeout: .zero)
+            try await waitUntil { client.silence > .milliseconds(200) }
+            try await ensemble.reconnect(client)
+            #expect(try await result == true)
+        }
+    }
+
+    @Test func expiredTimeoutStillJoinsAReentrantLease() async throws {
+        try await MemoryEnsemble().with(configuration(.v2)) { client in
+            let options = DistributedLock.Options(isReentrant: true)
+            let locks: [any Lockable<Lease>] = [
+                try client.lock("/lock", options: options), try client.readWriteLock("/rw", options: options).writeLock,
+                try client.semaphore("/permits", permits: 1, options: options),
+            ]
+            for lock in locks {
+                try await lock.withLock { outer in
+                    let token = try await lock.withLock(timeout: .seconds(-1)) { $0.fencingToken }
+                    #expect(token == outer.fencingToken)
+                }
+            }
+        }
+    }
+}
