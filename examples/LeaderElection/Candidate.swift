@@ -69,6 +69,7 @@ struct Candidate: AsyncParsableCommand {
         #else
         var configuration = ZooKeeperClient.Configuration(servers: servers)
         #endif
+        configuration.behaviorVersion = .v2
         configuration.sessionTimeout = sessionTimeout
         return configuration
     }

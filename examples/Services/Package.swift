@@ -87,6 +87,9 @@ let package = Package(
         .example(
             "monitored-service", in: "Monitoring", [.hummingbird, .logging, .metrics, .nioCore, .serviceLifecycle]),
         .example("nightly-report", in: "NightlyReport"),
+        .example(
+            "order-service", in: "OrderService",
+            [.httpClient, .hummingbird, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .unixSignals]),
         .example("payment", in: "Payment"),
         .example("row-workers", in: "RowWorkers"),
         .example("soak", in: "Soak", [.faultKit, .logging, .serviceLifecycle, .subprocess, .testKit, .unixSignals]),
@@ -94,9 +97,10 @@ let package = Package(
         .testTarget(
             name: "ServicesTests",
             dependencies: [
-                "flash-sale", "herd", "lock-service", "monitored-service", "nightly-report", "payment", "row-workers",
-                "soak", "ExampleSupport",
-                .faultKit, .httpClient, .locks, .logging, .nioCore, .nioHTTP1, .serviceLifecycle, .subprocess, .testKit,
+                "flash-sale", "herd", "lock-service", "monitored-service", "nightly-report", "order-service", "payment",
+                "row-workers", "soak", "ExampleSupport",
+                .faultKit, .httpClient, .hummingbird, .sqlite, .locks, .logging, .nioCore, .nioHTTP1, .serviceLifecycle,
+                .subprocess, .testKit,
                 .unixSignals, .zookeeper,
             ],
             path: "Tests",

@@ -14,7 +14,8 @@ extension ExampleEnvironment {
 }
 
 extension ZooKeeperClient.Configuration {
-    /// Reads the TLS, SASL and other settings from variables such as `ZOOKEEPER_TLS_CA`.
+    /// Reads the TLS, SASL and other settings from variables such as `ZOOKEEPER_TLS_CA`, and selects the behaviour
+    /// version for which the examples are written.
     ///
     /// - Parameter variables: The variables, or `nil` to use the environment of this process.
     /// - Throws: `ZooKeeperError` if a variable is invalid.
@@ -22,5 +23,6 @@ extension ZooKeeperClient.Configuration {
         let provider = variables.map { EnvironmentVariablesProvider(environmentVariables: $0) }
         let config = ConfigReader(provider: provider ?? EnvironmentVariablesProvider())
         try self.init(servers: servers, config: config.scoped(to: "zookeeper"))
+        behaviorVersion = .v2
     }
 }

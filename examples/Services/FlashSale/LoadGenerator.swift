@@ -106,7 +106,7 @@ private struct Buyer {
             request.method = .POST
             if let body, let data = try? JSONEncoder().encode(body) { request.body = .bytes(data) }
             if let response = try? await client.execute(request, timeout: timeout),
-                response.status != .serviceUnavailable,
+                ![.serviceUnavailable, .tooManyRequests].contains(response.status),
                 let bytes = try? await response.body.collect(upTo: 10_000)
             {
                 return try? JSONDecoder().decode(Receipt.self, from: Data(bytes.readableBytesView))

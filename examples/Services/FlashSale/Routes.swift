@@ -104,13 +104,18 @@ private func respond(_ order: () async throws -> Shop.OrderResult) async throws 
     } catch is Store.StaleToken {
         throw retryLater("this instance lost the lock and its write was rejected; retry the order")
     } catch let error as LockError {
-        throw retryLater("\(error)")
+        switch error.category {
+        // In this shop, 409 means that the item is sold out, so a long queue is reported as a reason to slow down.
+        case .busy, .overloaded: throw retryLater("\(error)", status: .tooManyRequests)
+        case .unavailable, .shuttingDown, .cancelled, .lost: throw retryLater("\(error)")
+        default: throw error
+        }
     } catch is CancellationError {
         throw retryLater("interrupted")
     }
 }
 
-/// Returns a 503 error for a request that may succeed later or on another instance. The browser resends the same order.
-private func retryLater(_ message: String) -> HTTPError {
-    HTTPError(.serviceUnavailable, headers: [.retryAfter: "1"], message: message)
+/// Returns the error for a request that may succeed later or on another instance. The browser resends the same order.
+private func retryLater(_ message: String, status: HTTPResponse.Status = .serviceUnavailable) -> HTTPError {
+    HTTPError(status, headers: [.retryAfter: "1"], message: message)
 }

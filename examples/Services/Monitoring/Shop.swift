@@ -52,7 +52,15 @@ final class Shop: Sendable {
                 }
                 return HTTPResponse.Status.ok
             } catch let error as LockError {
-                throw HTTPError(.serviceUnavailable, message: "\(error)")
+                switch error.category {
+                case .busy: throw HTTPError(.conflict, message: "\(error)")
+                case .overloaded: throw HTTPError(.tooManyRequests, message: "\(error)")
+                case .invalidUse: throw HTTPError(.badRequest, message: "\(error)")
+                case .misconfigured: throw error
+                default: throw HTTPError(.serviceUnavailable, message: "\(error)")
+                }
+            } catch is CancellationError {
+                throw HTTPError(.serviceUnavailable, message: "this instance is shutting down")
             }
         }
         for (method, isBroken) in [(HTTPRequest.Method.put, true), (.delete, false)] {

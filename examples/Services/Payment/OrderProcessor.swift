@@ -27,11 +27,9 @@ struct OrderProcessor: Sendable {
         while true {
             do {
                 return try await locks.withLocks(keys) { lease in try await body(lease.fencingToken) }
-            } catch LockError.lost, is Ledger.StaleToken {
-                // Another instance may have continued this order. Retrying is safe because every step is idempotent.
-                continue
             } catch {
-                throw error
+                // Another instance may have continued this order. Retrying is safe because every step is idempotent.
+                guard (error as? LockError)?.category == .lost || error is Ledger.StaleToken else { throw error }
             }
         }
     }

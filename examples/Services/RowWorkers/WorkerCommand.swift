@@ -72,11 +72,12 @@ private struct Worker {
                 let tokens = batch.items.map { (Int($0.id) ?? 0, Optional($0.fencingToken)) }
                 return try await run(Dictionary(uniqueKeysWithValues: tokens)) { row in await batch.release("\(row)") }
             }
-        } catch LockError.lost {
-            // The claims expired, for example during a pause. Their rows have been or will be claimed again.
-            return 0
         } catch {
-            throw error
+            switch (error as? LockError)?.category {
+            // The rows of a lost batch have been or will be claimed again, and a claim that failed holds no rows.
+            case .lost, .unavailable, .overloaded: return 0
+            default: throw error
+            }
         }
     }
 

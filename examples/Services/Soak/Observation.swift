@@ -28,9 +28,9 @@ enum Observation: Codable, Equatable {
     /// Describes the error of a call without a timeout, or returns `nil` if a fault explains it. Such a call waits
     /// through every outage, so it can fail only because it loses the lock or its worker shuts down.
     static func failure(_ error: any Error) -> String? {
-        switch error {
-        case LockError.lost, LockError.cancelled: nil
-        case LockError.session(let cause) where cause.code == .closed: nil
+        switch (error as? LockError)?.category {
+        case .lost, .cancelled, .shuttingDown: nil
+        case nil where error is CancellationError: nil
         default: "\(error)"
         }
     }

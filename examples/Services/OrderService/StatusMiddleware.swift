@@ -1,0 +1,31 @@
+import Hummingbird
+import ZooKeeperLocks
+
+/// Turns the errors of all routes into status codes.
+struct StatusMiddleware: RouterMiddleware {
+    func handle(
+        _ request: Request, context: BasicRequestContext,
+        next: @concurrent (Request, BasicRequestContext) async throws -> Response
+    ) async throws -> Response {
+        do {
+            return try await next(request, context)
+        } catch {
+            guard let status = status(for: error) else { throw error }
+            // The description of a `LockError` has host names and paths, so it belongs in the log.
+            context.logger.info("\(error)")
+            throw HTTPError(status, message: (error as? LockError)?.category.description ?? "\(type(of: error))")
+        }
+    }
+
+    func status(for error: any Error) -> HTTPResponse.Status? {
+        switch (error as? LockError)?.category {
+        case .busy: .conflict
+        case .overloaded: .tooManyRequests
+        case .unavailable, .shuttingDown, .cancelled, .lost: .serviceUnavailable
+        case .invalidUse: .badRequest
+        case nil where error is CancellationError || error is Store.StaleToken: .serviceUnavailable
+        case nil where error is Payments.Failure: .badGateway
+        default: nil
+        }
+    }
+}
