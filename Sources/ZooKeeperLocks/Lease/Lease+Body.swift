@@ -5,7 +5,7 @@ extension Lease {
     ///
     /// This is the second half of ``DistributedLock/withLock(timeout:isolation:file:line:_:)``, for work that starts
     /// elsewhere than the call that acquired the lock, such as the body of a streaming response. Losing the lock cancels
-    /// `body`.
+    /// `body`. As with any lease from `acquire`, a nested call cannot join it, even if the lock is reentrant.
     ///
     /// ```swift
     /// let lease = try await lock.acquire(timeout: .seconds(2))

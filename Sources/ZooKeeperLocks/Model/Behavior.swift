@@ -11,12 +11,18 @@ struct Behavior {
 
     /// Returns the timeout to use for the caller's `timeout`. The recipes reject one that is still negative.
     func timeout(_ timeout: Duration?) -> Duration? {
-        guard let timeout, timeout < .zero, !isV1 else { return timeout }
+        // The rest of a deadline may be too short for a round trip, which would be mistaken for an outage.
+        guard let timeout, timeout < .milliseconds(10), !isV1 else { return timeout }
         return .zero
     }
 
-    /// Whether a batch claim accepts a timeout of zero.
-    var acceptsClaimWithoutWait: Bool { !isV1 }
+    /// Like ``timeout(_:)``, for a batch claim, which never waits for other workers and has no timeout of zero.
+    func claimTimeout(_ timeout: Duration?) -> Duration? {
+        guard !isV1, self.timeout(timeout) == .zero || timeout == nil && !client.isServerResponding else {
+            return timeout
+        }
+        return responseLimit
+    }
 
     /// When a call that does not wait for other contenders stops waiting for the servers, if that can be before the
     /// request timeout.
@@ -71,7 +77,7 @@ struct Behavior {
         guard !isV1 else { return error }
         // Database drivers and HTTP clients report a cancellation with errors of their own.
         let isStopped = wasCancelled && (Task.isCancelled || client.isShuttingDown || ServiceShutdown.hasBegun)
-        guard loss != nil || isStopped else { return untyped(error) }
+        guard loss != nil || isStopped && (error as? LockError)?.category != .lost else { return untyped(error) }
         if !error.isCancellation, error as? LockError != loss || loss == nil {
             client.configuration.logger.report(
                 .notice,

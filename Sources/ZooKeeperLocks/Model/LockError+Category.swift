@@ -33,6 +33,7 @@ extension LockError {
     /// ``Category/unavailable`` if `ahead` is `nil`, and otherwise as ``Category/busy``.
     public var category: Category {
         switch self {
+        case .timedOut(_, _, let holder) where holder?.lockHeldByCaller != nil: .invalidUse
         case .timedOut(_, let ahead, _): ahead == nil ? .unavailable : .busy
         case .cancelled: .cancelled
         case .lost: .lost

@@ -283,7 +283,7 @@ extension DistributedReadWriteLock.Side {
 extension DistributedSemaphore {
     @_documentation(visibility: internal)
     public func withPermits<R: Sendable, Failure: Error>(
-        _ count: Int = 1,
+        _ count: Int,
         timeout: Duration? = nil,
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -295,8 +295,20 @@ extension DistributedSemaphore {
     }
 
     @_documentation(visibility: internal)
+    public func withPermits<R: Sendable, Failure: Error>(
+        timeout: Duration? = nil,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws(Failure) -> R
+    ) async throws -> R {
+        try await client.behavior.untyped { try await joinOrAcquire(1, timeout: timeout, file: file, line: line) }
+            .run({ try await body($0) }, isolation: isolation)
+    }
+
+    @_documentation(visibility: internal)
     public func withPermitsIfAvailable<R: Sendable, Failure: Error>(
-        _ count: Int = 1,
+        _ count: Int,
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
         line: Int = #line,
@@ -308,7 +320,18 @@ extension DistributedSemaphore {
 
     @_documentation(visibility: internal)
     public func withPermitsIfAvailable<R: Sendable, Failure: Error>(
-        _ count: Int = 1,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws(Failure) -> R
+    ) async throws -> R? {
+        try await withPermitsIfAvailable(
+            1, timeout: .zero, isolation: isolation, file: file, line: line, { try await body($0) })
+    }
+
+    @_documentation(visibility: internal)
+    public func withPermitsIfAvailable<R: Sendable, Failure: Error>(
+        _ count: Int,
         timeout: Duration,
         isolation: isolated (any Actor)? = #isolation,
         file: String = #fileID,
@@ -317,6 +340,19 @@ extension DistributedSemaphore {
     ) async throws -> R? {
         try await client.leaseUnlessTimedOut { () async throws(LockError) in
             try await joinOrAcquire(count, timeout: timeout, file: file, line: line)
+        }?.run({ try await body($0) }, isolation: isolation)
+    }
+
+    @_documentation(visibility: internal)
+    public func withPermitsIfAvailable<R: Sendable, Failure: Error>(
+        timeout: Duration,
+        isolation: isolated (any Actor)? = #isolation,
+        file: String = #fileID,
+        line: Int = #line,
+        _ body: (Lease) async throws(Failure) -> R
+    ) async throws -> R? {
+        try await client.leaseUnlessTimedOut { () async throws(LockError) in
+            try await joinOrAcquire(1, timeout: timeout, file: file, line: line)
         }?.run({ try await body($0) }, isolation: isolation)
     }
 }

@@ -87,6 +87,21 @@ extension ZooKeeperClient.BehaviorVersion {
         }
     }
 
+    @Test func cancellationDoesNotHideTheLossOfANestedLock() async throws {
+        try await MemoryEnsemble().with(ZooKeeperClient.BehaviorVersion.v2.configuration) { client in
+            let (isHeld, loss) = (Promise<Void>(), LockError.lost(.root, .nodeDeleted, token: .init(rawValue: 1)))
+            let holder = Task {
+                try await client.lock("/outer").withLock { _ in
+                    try? await RolledBack.transaction { isHeld.resolve(()) }
+                    throw loss
+                }
+            }
+            await isHeld.value()
+            holder.cancel()
+            await #expect(throws: loss) { try await holder.value }
+        }
+    }
+
     @Test func everyOtherUntypedMethodThrowsCancellationError() async throws {
         let configuration = ZooKeeperClient.BehaviorVersion.v2.configuration
         let ensemble = MemoryEnsemble()

@@ -50,6 +50,10 @@ import ZooKeeperTestKit
                 #expect(await category(lease) == .invalidUse)
                 #expect(lease.isHeld)
             }
+            let batch = try await client.batchClaim("/rows").claim(["a"], upTo: 1)
+            await batch.release("a")
+            await #expect(throws: LockError.released(batch.path)) { try await batch.runAndRelease { _ in } }
+            #expect(try await client.batchClaim("/rows").claim([], upTo: 1).runAndRelease { $0.items.isEmpty })
             let lost = try await lock.acquire()
             try await ensemble.expireSession(of: client)
             #expect(await category(lost) == .lost)

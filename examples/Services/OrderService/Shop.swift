@@ -44,7 +44,7 @@ struct Shop: Sendable {
     func export(_ sku: String) async throws -> Response {
         let lease = try await products.acquire(sku, timeout: .seconds(2))
         let body = ResponseBody { writer in
-            try await lease.runAndRelease { _ in
+            try await lease.runAndRelease { @concurrent _ in
                 var page = try await store.orders(of: sku, after: "")
                 while let last = page.last {
                     try await writer.write(ByteBuffer(string: page.joined(separator: "\n") + "\n"))

@@ -1,4 +1,5 @@
 import Hummingbird
+import Logging
 import ZooKeeperLocks
 
 /// Turns the errors of all routes into status codes.

@@ -2,6 +2,7 @@ import ExampleSupport
 import Foundation
 import GRDB
 import NIOHTTP1
+import Subprocess
 import Synchronization
 import Testing
 import ZooKeeper
@@ -155,7 +156,9 @@ import ZooKeeperTestKit
             "503 CancellationError", "no response",
         ]
         #expect(Set(counts.keys).subtracting(documented) == [])
-        #expect(responses.filter { $0.value.count { $0 == "201" } > 1 } == [:])
+        // Only a loss can keep the buyer from receiving the response to a sale.
+        let sales = responses.mapValues { (count: $0.count { $0 == "201" }, wasLost: $0.contains("503 lost")) }
+        #expect(sales.filter { $0.value.count > 1 || $0.value.count == 0 && !$0.value.wasLost }.isEmpty)
         let left = try await database.read { try Int.fetchOne($0, sql: "SELECT pieces FROM products") }
         #expect(left == Self.pieces - responses.count)
 

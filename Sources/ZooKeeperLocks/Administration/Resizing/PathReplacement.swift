@@ -33,11 +33,13 @@ struct PathReplacement: Sendable {
     func run(by deadline: ContinuousClock.Instant?) async throws(LockError) {
         var raisesVersion = true
         while true {
+            let failure: ZooKeeperError
             do throws(ZooKeeperError) {
                 return try await ZooKeeperClient.withDeadline(deadline) { () async throws(ZooKeeperError) in
                     _ = try await client.commit(try await transaction(raisesVersion: raisesVersion))
                 }
             } catch {
+                failure = error
                 switch error.code {
                 // A contender joined or left between the listing and the transaction.
                 case .noNode where error.operation == "commit", .notEmpty where error.operation == "commit",
@@ -56,7 +58,14 @@ struct PathReplacement: Sendable {
                 }
             }
             if Task.isCancelled { throw .cancelled(path) }
-            if let deadline, ContinuousClock.now >= deadline { throw .timedOut(path, ahead: 0, holder: nil) }
+            if let deadline, ContinuousClock.now >= deadline {
+                let timedOut = LockError.timedOut(path, ahead: 0, holder: nil)
+                guard failure.isRetriable else { throw timedOut }
+                throw client.behavior.error(
+                    forTimeout: .timeout(
+                        causedBy: failure.code, operation: failure.operation, path: path, detail: failure.detail),
+                    formerly: timedOut)
+            }
         }
     }
 

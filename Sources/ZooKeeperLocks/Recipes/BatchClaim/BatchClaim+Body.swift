@@ -36,8 +36,8 @@ extension ClaimedBatch {
     /// This is the second half of ``BatchClaim/withBatch(of:upTo:timeout:isolation:file:line:_:)``. Losing the batch
     /// cancels `body`.
     ///
-    /// - Throws: The errors that `withBatch` throws once it has claimed the items. If the batch has been lost, or another
-    ///   body has been started with it, the method throws without running `body`.
+    /// - Throws: The errors that `withBatch` throws once it has claimed the items. If the batch has been lost or released,
+    ///   or another body has been started with it, the method throws without running `body`.
     public func runAndRelease<R>(
         isolation: isolated (any Actor)? = #isolation,
         _ body: (ClaimedBatch) async throws -> sending R
@@ -46,6 +46,8 @@ extension ClaimedBatch {
     }
 
     func reservedForBody() throws(LockError) -> ClaimedBatch {
+        // An empty batch counts as released from the start.
+        if !items.isEmpty, withHoldState({ $0.isReleased && $0.loss == nil }) { throw .released(path) }
         try reserveForBody(at: path)
         return self
     }

@@ -108,7 +108,8 @@ public struct BatchClaim: Sendable {
     ///     ``maximumItemLength`` bytes.
     ///   - count: The maximum number of items to claim. Must not be negative.
     ///   - timeout: The maximum total time for the call, or `nil` to use the client's request timeout. With the
-    ///     behaviour version `.v2`, it can be zero, which allows as much time as a `tryAcquire()` call has.
+    ///     behaviour version `.v2`, zero allows as much time as a `tryAcquire()` call has, and so does `nil` during
+    ///     an outage.
     ///   - file: The caller's file, which is logged if the batch is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.
     /// - Returns: The batch of claimed items, which can be empty.
@@ -118,8 +119,7 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
-        var timeout = client.behavior.timeout(timeout)
-        if timeout == .zero, client.behavior.acceptsClaimWithoutWait { timeout = client.behavior.responseLimit }
+        let timeout = client.behavior.claimTimeout(timeout)
         if let error = validationError(items, count, timeout) { throw .session(error) }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit

@@ -28,8 +28,9 @@ public import ZooKeeper
 /// - the read lock while it holds the write lock;
 /// - the read lock while it holds the read lock, if a writer is queued between the two requests.
 ///
-/// The body's child tasks count as nested too. With the behaviour version `.v2`, a `Task { }` that the body starts waits
-/// like any other caller, so the body must not await it. With `.v1`, it counts as nested while the body holds the lock.
+/// The body's child tasks count as nested too. With the behaviour version `.v2`, a `Task { }` that the body starts
+/// waits like any other caller unless it can join the lease, so the body must not await it. With `.v1`, it counts as
+/// nested while the body holds the lock.
 ///
 /// A writer can become a reader by calling ``Lease/downgrade()``. A reader cannot be upgraded to a writer, because two
 /// readers that both tried to upgrade would deadlock.

@@ -155,8 +155,6 @@ public struct DistributedSemaphore: Sendable {
 
     /// Runs `body` while holding permits. Behaves like ``DistributedLock/withLock(timeout:isolation:file:line:_:)``.
     ///
-    /// To pass a function as the only other argument, specify the count, as in `withPermits(1, export)`.
-    ///
     /// - Throws: Any error thrown by ``acquire(permits:timeout:onPosition:file:line:)`` or by `body`, or
     ///   ``LockError/lost(_:_:token:)`` if the permits are lost.
     public func withPermits<R>(

@@ -76,7 +76,7 @@ import ZooKeeperTestKit
         try await ensemble.with(configuration(.v2)) { client in
             try await ensemble.with { other in
                 _ = try await recipe.run(on: other, timeout: .seconds(600)) { _ in
-                    for timeout in [.milliseconds(300), Duration.zero, .seconds(-1)] {
+                    for timeout in [.milliseconds(300), .microseconds(1), Duration.zero, .seconds(-1)] {
                         let result = try await recipe.run(on: client, timeout: timeout)
                         #expect(result == nil)
                     }
@@ -127,6 +127,7 @@ import ZooKeeperTestKit
             }
             calls.append { _ = try await client.runOnce("/once").value(timeout: .seconds(-1)) { _ in [] } }
             calls.append { _ = try await client.batchClaim("/rows").claim(["a"], upTo: 1, timeout: .seconds(-1)) }
+            calls.append { _ = try await client.batchClaim("/rows").claim(["a"], upTo: 1) }
             calls.append { try await client.changePermits(of: "/permits", to: 2, timeout: .seconds(-1)) }
             for call in calls {
                 let error = await #expect(throws: LockError.self) { try await within(.seconds(120), call) }
@@ -137,6 +138,20 @@ import ZooKeeperTestKit
             _ = await first(of: client.states) { $0 == .connected }
             try await client.lock("/lock").withLock { _ in }
             #expect(client.behavior.responseLimit > .milliseconds(100))
+        }
+    }
+
+    @Test func turnBehindATaskThatWaitsForTheServersThrowsUnavailable() async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(.v2)) { client in
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 == .suspended }
+            let lock = try client.lock("/lock", options: .init(fairness: .perProcess(maxConsecutive: 10)))
+            let waiter = Task { try await lock.acquire() }
+            defer { waiter.cancel() }
+            try await waitUntil { ProcessTurns.shared(lock.queue)?.turns.waitingContender != nil }
+            let error = await #expect(throws: LockError.self) { try await lock.tryAcquire() }
+            #expect(error?.category == .unavailable)
         }
     }
 

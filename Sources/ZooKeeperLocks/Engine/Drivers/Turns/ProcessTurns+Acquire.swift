@@ -59,7 +59,9 @@ extension ProcessTurns {
             maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
         if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
         if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
-            throw .timedOut(lockQueue.path, ahead: ahead, holder: nil)
+            // Unless this process holds the lock, the tasks ahead may only be waiting for the servers.
+            guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
+            throw Timeout(path: lockQueue.path, ahead: ahead, hasWaited: true).error(of: lockQueue.client)
         }
         if let limit = timeout == .zero ? lockQueue.client.behavior.responseLimit : timeout {
             let due = ContinuousClock.now + limit.bounded
