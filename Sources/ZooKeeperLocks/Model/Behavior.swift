@@ -17,24 +17,27 @@ struct Behavior {
     }
 
     /// Like ``timeout(_:)``, for a batch claim, which never waits for other workers and has no timeout of zero.
-    func claimTimeout(_ timeout: Duration?) -> Duration? {
-        guard !isV1, self.timeout(timeout) == .zero || timeout == nil && !client.isServerResponding else {
-            return timeout
-        }
-        return responseLimit
+    func claimTimeout(_ timeout: Duration?, on path: NodePath) throws(LockError) -> Duration? {
+        let waitsOnlyForFailover = self.timeout(timeout) == .zero || timeout == nil && !client.isServerResponding
+        guard waitsOnlyForFailover, !isV1 else { return timeout }
+        let limit = responseLimit
+        guard limit == .zero else { return limit }
+        let detail = client.explaining("the servers are not responding")
+        throw .session(ZooKeeperError(.requestTimedOut, operation: "batch claim", path: path, detail: detail))
     }
 
     /// When a call that does not wait for other contenders stops waiting for the servers, if that can be before the
     /// request timeout.
     var responseDeadline: ContinuousClock.Instant? { isV1 ? nil : .now + responseLimit }
 
-    /// How long a call that does not wait for other contenders waits for the servers.
+    /// How long a call that does not wait for other contenders waits for the servers. With zero, it must not send a
+    /// request, because the requests of many such calls would fill the queues when the servers are back.
     var responseLimit: Duration {
         guard !isV1 else { return client.configuration.requestTimeout }
-        // A failover fits in the pause that a holder tolerates. After that, a call gets only enough time to report a
-        // closed client or a rejected credential, or to notice that the servers are back.
-        let failover = max(client.sessionTimeout / 4, .seconds(1))
-        return min(client.configuration.requestTimeout, max(failover - client.silence, .milliseconds(50)))
+        // A failover fits in the pause that a holder tolerates.
+        let left = max(client.sessionTimeout / 4, .seconds(1)) - client.silence
+        // Without a session, a call sends nothing, and needs a moment to report a closed client or a rejected credential.
+        return min(client.configuration.requestTimeout, max(left, client.hasSession ? .zero : .milliseconds(50)))
     }
 
     /// Returns the error for a wait that timed out for another reason than a busy lock.

@@ -1,5 +1,6 @@
 import Hummingbird
 import Logging
+import ZooKeeper
 import ZooKeeperLocks
 
 /// Turns the errors of all routes into status codes.
@@ -19,7 +20,8 @@ struct StatusMiddleware: RouterMiddleware {
     }
 
     func status(for error: any Error) -> HTTPResponse.Status? {
-        switch (error as? LockError)?.category {
+        let lockError = error as? LockError ?? (error as? ZooKeeperError).map(LockError.session)
+        return switch lockError?.category {
         case .busy: .conflict
         case .overloaded: .tooManyRequests
         case .unavailable, .shuttingDown, .cancelled, .lost: .serviceUnavailable

@@ -119,7 +119,11 @@ final class Contender: Sendable {
             state.waiter = waiter
             return false
         }
-        if hasOutcome { waiter.resume() } else if let limit { scheduleTimeout(after: limit) }
+        if hasOutcome {
+            waiter.resume()
+        } else if let limit {
+            limit == .zero ? abandonWait(.timedOut) : scheduleTimeout(after: limit)
+        }
         // Enter even if the wait has already been abandoned, so that the machine reaches its final state.
         driver.enterQueue()
     }
@@ -219,7 +223,8 @@ final class Contender: Sendable {
         case .timedOut:
             ahead = exitInfo.ahead
             return Timeout(
-                path: path, ahead: ahead?.count, hasWaited: driver.hasWaited, delay: delay ?? exitInfo.admissionDelay
+                path: path, ahead: ahead?.count, wasBlocked: driver.wasBlocked(at: ahead),
+                delay: delay ?? exitInfo.admissionDelay
             ).error(of: client)
         case .unavailable, .released:
             return .timedOut(path, ahead: exitInfo.ahead?.count ?? 1, holder: nil)

@@ -53,3 +53,10 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Whether the contender had to wait for other contenders.
     var hasWaited: Bool { get }
 }
+
+extension ContenderDriver {
+    /// Returns whether other contenders have kept this one from the lock, at `position` or earlier.
+    func wasBlocked(at position: QueueView.Ahead?) -> Bool {
+        hasWaited || position.map { $0.count > 0 && !$0.isShared } == true
+    }
+}

@@ -6,15 +6,14 @@ struct Timeout {
     /// The number of contenders ahead in the latest listing of the queue, or `nil` if the call never saw the queue.
     var ahead: Int?
     var holder: Holder?
-    /// Whether the call found the lock held, although it may have reached the head of the queue since.
-    var hasWaited = false
+    /// Whether the call found the lock held at some point.
+    var wasBlocked = false
     var delay: AdmissionDelay?
 
     /// Returns the error for a call that was prepared to wait for other contenders.
     func error(of client: ZooKeeperClient) -> LockError {
         let isResponding = client.isServerResponding
-        var ahead = ahead
-        var isBusy = ahead.map { $0 > 0 || hasWaited } ?? false
+        var (ahead, isBusy) = (ahead, wasBlocked && ahead != nil)
         if case .contenders(let count) = delay, isResponding, !isBusy { (ahead, isBusy) = (ahead ?? count, true) }
         if case .noRoom(let failure) = delay, ahead == nil {
             return client.behavior.error(
@@ -37,7 +36,7 @@ struct Timeout {
     }
 
     private func cause(in client: ZooKeeperClient, isResponding: Bool) -> ZooKeeperError {
-        let isBacklog = isResponding && delay != nil && ahead == nil
+        let isBacklog = isResponding && delay != nil
         var error = ZooKeeperError.timeout(
             causedBy: .requestTimedOut, operation: "acquire", path: path,
             detail: isBacklog ? Self.backlogDetail : client.explaining("no response in time") + Self.outageRemedy)

@@ -119,7 +119,7 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
-        let timeout = client.behavior.claimTimeout(timeout)
+        let timeout = try client.behavior.claimTimeout(timeout, on: path)
         if let error = validationError(items, count, timeout) { throw .session(error) }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
@@ -156,11 +156,19 @@ public struct BatchClaim: Sendable {
             self, items, count: reserved, in: session, timeout: (deadline - .now, Uptime(deadline)))
         var result: ClaimedBatch?
         defer { admission.end(with: result) }
-        if case .failure(let failure) = await admission.wait(until: deadline, in: client) { return .failure(failure) }
+        func explained(_ failure: RequestFailure) -> RequestFailure {
+            var failure = failure
+            if failure.code == .requestTimedOut, client.isServerResponding, admission.reservation.current?.delay != nil
+            {
+                failure.detail = Timeout.backlogDetail
+            }
+            return failure
+        }
+        if case .failure(let failure) = await admission.wait(until: deadline) { return .failure(explained(failure)) }
         let run = ClaimRun(
             self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
         switch await run.run() {
-        case .failure(let failure): return .failure(failure)
+        case .failure(let failure): return .failure(explained(failure))
         case .success(let obtained):
             let claimed = obtained.map {
                 ClaimedBatch.Claimed(
@@ -171,7 +179,7 @@ public struct BatchClaim: Sendable {
             let batch = ClaimedBatch(self, claimed, session, file: origin.file, line: origin.line)
             if let failure = await batch.confirm(by: deadline) {
                 await batch.releaseUnused()
-                return .failure(failure)
+                return .failure(explained(failure))
             }
             batch.startRenewal()
             // If a shutdown began during the claim, it would otherwise have to wait for the whole batch.
@@ -193,7 +201,7 @@ public struct BatchClaim: Sendable {
         if failure.code == .cancelled { return .cancelled(path) }
         let cause = failure.code == .requestTimedOut ? client.timeoutError(operation: "batch claim", path: path) : nil
         var error = cause ?? failure.requiringPermission("create", on: path).error(operation: "batch claim", path: path)
-        if cause == nil, failure == ClaimAdmission.backlog { error.diagnosis = .backlog }
+        if cause == nil, failure.detail == Timeout.backlogDetail { error.diagnosis = .backlog }
         return .session(error)
     }
 

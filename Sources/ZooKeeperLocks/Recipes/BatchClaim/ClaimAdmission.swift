@@ -9,8 +9,6 @@ final class ClaimAdmission: AdmissionWaiter {
     /// A claim limits its own requests in flight. With a larger weight, one long claim would stop all other entries.
     private static let maximumWeight = 32
     private static let markerLength = 36
-    /// The failure of a claim that timed out in the client while the servers were responding.
-    static let backlog = RequestFailure(.requestTimedOut, detail: Timeout.backlogDetail)
 
     private let isForHolder: Bool
     private let outcome = Promise<Outcome>()
@@ -48,13 +46,13 @@ final class ClaimAdmission: AdmissionWaiter {
         }
     }
 
-    func wait(until deadline: ContinuousClock.Instant, in client: ZooKeeperClient) async -> Outcome {
+    func wait(until deadline: ContinuousClock.Instant) async -> Outcome {
         if let outcome = outcome.current { return outcome }
         let timer = TimerThread.shared.schedule(at: deadline) { [self] in
             if case .noRoom(let failure)? = reservation.current?.delay {
                 outcome.resolve(.failure(failure))
             } else {
-                outcome.resolve(.failure(client.isServerResponding ? Self.backlog : RequestFailure(.requestTimedOut)))
+                outcome.resolve(.failure(RequestFailure(.requestTimedOut)))
             }
         }
         defer { TimerThread.shared.cancel(timer) }

@@ -1,3 +1,4 @@
+import Locking
 import TestSupport
 import Testing
 import ZooKeeperTestKit
@@ -134,10 +135,65 @@ import ZooKeeperTestKit
                 #expect(error?.category == .unavailable)
                 #expect(client.behavior.responseLimit <= .milliseconds(100))
             }
+            // Only the first call has a request pending. More would fill the queues when the servers are back.
+            #expect(client.keeper.currentSession?.services.admission.state.withLock { $0.queue.calls.count } == 1)
             try await ensemble.reconnect(client)
             _ = await first(of: client.states) { $0 == .connected }
             try await client.lock("/lock").withLock { _ in }
             #expect(client.behavior.responseLimit > .milliseconds(100))
+        }
+    }
+
+    /// Delays the first write of `call` until its timeout has expired, and returns its error.
+    private func errorOfLateEntry(
+        _ interceptor: InterceptedEnsemble.Interceptor, _ call: @escaping @Sendable (Duration) async throws -> Void,
+        whenStarted: () async throws -> Void = {}
+    ) async throws -> LockError? {
+        interceptor.setRule { $0.isWrite ? .pause : .forward }
+        let task = Task { try await call(.milliseconds(150)) }
+        try await whenStarted()
+        try await within(.seconds(60)) { try await waitUntil { !interceptor.held.isEmpty } }
+        // The expiry has no visible effect until the response arrives.
+        try await Task.sleep(for: .milliseconds(250))
+        interceptor.resume()
+        return await #expect(throws: LockError.self) { try await task.value }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50))) func holdersThatShareTheLockDoNotMakeItBusy() async throws
+    {
+        try await InterceptedEnsemble().with(configuration(.v2)) { client, interceptor in
+            let locks: [any Lockable] = [
+                try client.readWriteLock("/prices").readLock, try client.semaphore("/exports", permits: 2),
+            ]
+            for lock in locks {
+                let held = try await lock.acquireLease(timeout: nil)
+                let error = try await errorOfLateEntry(interceptor) { timeout in
+                    _ = try await lock.withLockIfAvailable(timeout: timeout) { _ in }
+                }
+                #expect(error?.category == .unavailable)
+                await held.release()
+            }
+        }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(50)), arguments: [false, true])
+    func callThatIsAdmittedTooLateThrowsOverloaded(isClaim: Bool) async throws {
+        try await InterceptedEnsemble().with(configuration(.v2)) { client, interceptor in
+            let session = try #require(client.keeper.currentSession)
+            let (admission, waiter) = (session.services.admission, IdleWaiter())
+            let demand = AdmissionDemand(kind: .exclusive, path: .root, bytes: 1, weight: 64)
+            let backlog = admission.request(demand, for: waiter, in: session).0
+            let error = try await errorOfLateEntry(interceptor) { timeout in
+                if isClaim {
+                    _ = try await client.batchClaim("/rows").claim(["a"], upTo: 1, timeout: timeout)
+                } else {
+                    _ = try await client.lock("/lock").acquire(timeout: timeout)
+                }
+            } whenStarted: {
+                try await waitUntil { admission.state.withLock { $0.queue.lastNumber } > 0 }
+                backlog.end()
+            }
+            #expect(error?.category == .overloaded)
         }
     }
 

@@ -68,8 +68,8 @@ import ZooKeeperTestKit
             defer { mayEnd.resolve(()) }
             await isHeld.value()
             try await expectCleanShutdown(
-                of: { try await style.run { try await recipe.run(on: client) { _ in } } }, on: client
-            ) { try await waitForChildren(of: recipe.queue(), other, count: 2) }
+                of: { try await style.run { try await recipe.run(on: client) { _ in } } }, on: client,
+                when: { try await waitForChildren(of: recipe.queue(), other, count: 2) })
             mayEnd.resolve(())
             try await holder
         }
@@ -82,7 +82,8 @@ import ZooKeeperTestKit
         let step: @Sendable () async throws -> Void = {
             try await recipe.run(on: client) { _ in try await RolledBack.transaction { isHeld.resolve(()) } }
         }
-        try await expectCleanShutdown(of: { try await Style.cancelling.run(step) }, on: client) { await isHeld.value() }
+        try await expectCleanShutdown(
+            of: { try await Style.cancelling.run(step) }, on: client, when: { await isHeld.value() })
     }
 
     @Test func leaderThatIsCancelledInATransactionResigns() async throws {
@@ -91,8 +92,8 @@ import ZooKeeperTestKit
             try client.election("/leader", options: .init(waitsForConfirmedLease: false)), Promise<Void>()
         )
         try await expectCleanShutdown(
-            of: { try await election.run { _ in try await RolledBack.transaction { isHeld.resolve(()) } } }, on: client
-        ) { await isHeld.value() }
+            of: { try await election.run { _ in try await RolledBack.transaction { isHeld.resolve(()) } } }, on: client,
+            when: { await isHeld.value() })
     }
 
     /// A wait without a timeout only tries once after the shutdown has begun, which must not turn into an outage.

@@ -55,13 +55,16 @@ extension ProcessTurns {
     ) async throws(LockError) -> Lease {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
         let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
+        if timeout == .zero, heldNode == nil, lockQueue.client.behavior.responseLimit == .zero {
+            throw Timeout(path: lockQueue.path).noResponseError(of: lockQueue.client)
+        }
         let waiter = TurnWaiter(
             maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
         if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
         if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
             // Unless this process holds the lock, the tasks ahead may only be waiting for the servers.
             guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
-            throw Timeout(path: lockQueue.path, ahead: ahead, hasWaited: true).error(of: lockQueue.client)
+            throw Timeout(path: lockQueue.path, ahead: ahead, wasBlocked: true).error(of: lockQueue.client)
         }
         if let limit = timeout == .zero ? lockQueue.client.behavior.responseLimit : timeout {
             let due = ContinuousClock.now + limit.bounded
@@ -108,12 +111,13 @@ extension ProcessTurns {
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
-            (timeout.ahead, timeout.holder, timeout.hasWaited) = (localAhead, Holder(node: node, owner: owner), true)
+            (timeout.ahead, timeout.holder, timeout.wasBlocked) = (localAhead, Holder(node: node, owner: owner), true)
         } else if let contender = waitingContender {
             if case .noRoom(let failure) = contender.driver.admissionDelay { timeout.delay = .noRoom(failure) }
             timeout.delay = timeout.delay ?? contender.driver.admissionDelay
             let position = contender.driver.lastKnownPosition
-            (timeout.ahead, timeout.hasWaited) = (position.map { $0.count + localAhead }, contender.driver.hasWaited)
+            timeout.ahead = position.map { $0.count + localAhead }
+            timeout.wasBlocked = contender.driver.wasBlocked(at: position)
             timeout.holder = await contender.fetchHolder(position, in: lockQueue.path)
         }
         return timeout.error(of: lockQueue.client)
@@ -127,7 +131,7 @@ extension ProcessTurns {
         // The lock was granted after the last task had stopped waiting.
         await contender.release()
         guard reason == .timedOut else { return error(reason) }
-        return Timeout(path: lockQueue.path, ahead: 0, hasWaited: contender.driver.hasWaited, delay: delay)
+        return Timeout(path: lockQueue.path, ahead: 0, wasBlocked: contender.driver.hasWaited, delay: delay)
             .error(of: lockQueue.client)
     }
 

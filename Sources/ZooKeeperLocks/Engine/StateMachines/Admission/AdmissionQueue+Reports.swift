@@ -6,7 +6,7 @@ enum AdmissionDelay: Sendable {
     case noRoom(RequestFailure)
     /// The session already had this many contenders for the same lock.
     case contenders(Int)
-    /// The call had to wait for the entries of calls for other locks.
+    /// Calls had to wait for the entries of other calls.
     case backlog
 }
 
@@ -21,7 +21,7 @@ extension AdmissionQueue {
 
     private var neededBytes: Int { shortage.flatMap { calls[$0.place.ticket]?.demand.bytes } ?? 0 }
 
-    /// Returns `nil` if the call was admitted immediately, and had no contender of this session ahead of it.
+    /// Returns `nil` if no call is queued, this one never was, and no contender of this session was ahead of it.
     func delay(of ticket: Ticket, _ conditions: AdmissionConditions) -> AdmissionDelay? {
         guard let call = calls[ticket] else { return nil }
         var ahead = call.contendersAhead
@@ -37,7 +37,7 @@ extension AdmissionQueue {
             // The calls of a burst arrive before the first of them has found the lock held.
             ahead = max(ahead, contenders(aheadOf: call))
         }
-        return ahead > 0 ? .contenders(ahead) : call.arrival != 0 ? .backlog : nil
+        return ahead > 0 ? .contenders(ahead) : call.arrival != 0 || queuedCount > 0 ? .backlog : nil
     }
 
     /// Returns how many admitted calls show that `call` would have to wait for one of its locks.

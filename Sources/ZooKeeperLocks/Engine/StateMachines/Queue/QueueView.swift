@@ -23,6 +23,8 @@ struct QueueView: Hashable, Sendable {
     struct Ahead: Hashable, Sendable {
         var count: Int
         var head: String
+        /// Whether there are contenders ahead, but the caller could have held the lock together with them.
+        var isShared = false
     }
 
     /// The number of contenders ahead.
@@ -84,5 +86,5 @@ struct QueueView: Hashable, Sendable {
         }
     }
 
-    var summary: Ahead { Ahead(count: ahead, head: head.string) }
+    var summary: Ahead { Ahead(count: ahead, head: head.string, isShared: ahead > 0 && grantCondition == .now) }
 }
