@@ -197,6 +197,18 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test(arguments: [0, 1]) func callThatWaitsForALongQueueIsBusyOnlyIfThatQueueIsBlocked(blocked: Int) {
+        var queue = AdmissionQueue<Void>(limit: 1_000_000)
+        queue.locks[1] = .init(count: 64, waiters: 64, blocked: blocked, expiredTimeout: .seconds(1))
+        let conditions = AdmissionConditions(now: .now, sessionTimeout: .seconds(12))
+        var demand = AdmissionDemand(kind: .shared, path: .root, bytes: 1, timeout: (.seconds(1), .now + .seconds(1)))
+        demand.locks.add(1)
+        let ticket = queue.request(demand, for: (), conditions).ticket
+        #expect(queue.next(conditions)?.verdict == .queued)
+        let isBusy = if case .contenders = queue.delay(of: ticket, conditions) { true } else { false }
+        #expect(isBusy == (blocked > 0))
+    }
+
     @Test func turnBehindATaskThatWaitsForTheServersThrowsUnavailable() async throws {
         let ensemble = MemoryEnsemble(tickTime: .seconds(30))
         try await ensemble.with(configuration(.v2)) { client in

@@ -27,7 +27,11 @@ extension AdmissionQueue {
         var ahead = call.contendersAhead
         if call.stage == .queued {
             let lock = call.awaitedLock.flatMap { locks[$0] }
-            if let lock, shortage == nil || lock.waiters > 1 { return .contenders(max(1, lock.count)) }
+            if let lock, shortage == nil || lock.waiters > 1 {
+                // Readers and requests for permits also wait for a long queue of contenders that do not block them.
+                let isBusy = call.demand.kind == .exclusive || max(ahead, contenders(aheadOf: call)) > 0
+                return isBusy ? .contenders(max(1, lock.count)) : .backlog
+            }
             if let shortage, window.hasRoom || shortage.place.ticket == ticket {
                 let problem = "the timeout expired while the call waited for room, and the first waiting call needs "
                 return .noRoom(noRoomFailure(problem + "\(neededBytes) bytes", conditions))
