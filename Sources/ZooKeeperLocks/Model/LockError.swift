@@ -21,7 +21,7 @@ public import Foundation
 ///
 /// If you only need to know whether the lock was acquired in time, use
 /// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)`` or
-/// ``DistributedLock/tryAcquire(timeout:file:line:)``. They return `nil` on a timeout, so no `catch` is needed.
+/// ``DistributedLock/tryAcquire(timeout:file:line:)``. They return `nil` if the lock is busy.
 ///
 /// - Important: The Swift 6.3 compiler can crash (with “fatal error encountered during compilation” or a segmentation
 ///   fault) on a `do` statement whose only `catch` matches a single case, as in `catch LockError.timedOut { }`. To

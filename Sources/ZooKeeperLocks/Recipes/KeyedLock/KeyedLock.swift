@@ -126,7 +126,7 @@ public struct KeyedLock: Sendable {
         try await checkedLock(key).withLockIfAvailable(isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` under the lock for `key`, or returns `nil` if the wait times out.
+    /// Runs `body` under the lock for `key`, or returns `nil` if the lock stays busy.
     ///
     /// This method behaves like
     /// ``DistributedLock/withLockIfAvailable(timeout:isolation:file:line:_:)``.
@@ -188,7 +188,7 @@ public struct KeyedLock: Sendable {
         try await checkedLock(key).tryAcquire(file: file, line: line)
     }
 
-    /// Acquires the lock for `key`, or returns `nil` if the wait times out.
+    /// Acquires the lock for `key`, or returns `nil` if the lock stays busy.
     ///
     /// This method behaves like
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
@@ -253,7 +253,7 @@ public struct KeyedLock: Sendable {
         try await multiLock(keys).withLocksIfAvailable(isolation: isolation, file: file, line: line, body)
     }
 
-    /// Runs `body` under the locks for all `keys`, or returns `nil` if the wait times out.
+    /// Runs `body` under the locks for all `keys`, or returns `nil` if one stays busy.
     ///
     /// This method behaves like
     /// ``MultiLock/withLocksIfAvailable(timeout:isolation:file:line:_:)``.
@@ -315,7 +315,7 @@ public struct KeyedLock: Sendable {
         try await multiLock(keys).tryAcquire(file: file, line: line)
     }
 
-    /// Acquires the locks for all `keys`, or returns `nil` if the wait times out.
+    /// Acquires the locks for all `keys`, or returns `nil` if one stays busy.
     ///
     /// This method behaves like
     /// ``MultiLock/tryAcquire(timeout:file:line:)``.

@@ -73,7 +73,7 @@ public struct DistributedLock: Sendable {
     ///     of the client's threads and must not block.
     ///   - file: The caller's file, which is logged if the lease is dropped without being released.
     ///   - line: The caller's line, which is logged with `file`.
-    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the timeout elapses, ``LockError/cancelled(_:)`` if the
+    /// - Throws: ``LockError/timedOut(_:ahead:holder:)`` if the lock stays busy, ``LockError/cancelled(_:)`` if the
     ///   calling task is cancelled, ``LockError/wouldDeadlock(_:_:)`` if there is no timeout and the caller is inside a
     ///   body that holds the lock, or ``LockError/session(_:)`` if ZooKeeper rejects a request, for example because a
     ///   permission is missing. The contender's znode is deleted before the error is thrown. If the connection is lost
@@ -101,7 +101,7 @@ public struct DistributedLock: Sendable {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
-    /// Waits up to `timeout` for the lock, and returns `nil` if it is not acquired in time. To find out which contender
+    /// Waits up to `timeout` for the lock, and returns `nil` if it stays busy. To find out which contender
     /// held the lock, use ``acquire(timeout:onPosition:file:line:)`` instead.
     ///
     /// ```swift

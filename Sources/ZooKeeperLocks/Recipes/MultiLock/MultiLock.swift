@@ -150,7 +150,7 @@ public struct MultiLock: Sendable {
         try await tryAcquire(timeout: .zero, file: file, line: line)
     }
 
-    /// Waits up to `timeout` for all of the locks, and returns `nil` if they are not acquired in time. See
+    /// Waits up to `timeout` for all of the locks, and returns `nil` if one stays busy. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
     /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`.

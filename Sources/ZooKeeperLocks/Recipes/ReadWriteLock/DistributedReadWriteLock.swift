@@ -115,7 +115,7 @@ public struct DistributedReadWriteLock: Sendable {
             return try await queue.tryAcquire(file: file, line: line)
         }
 
-        /// Waits up to `timeout` for the lock, and returns `nil` if it is not acquired in time. See
+        /// Waits up to `timeout` for the lock, and returns `nil` if it stays busy. See
         /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
         ///
         /// - Throws: Any error thrown by ``acquire(timeout:onPosition:file:line:)``, except `timedOut`.

@@ -141,7 +141,7 @@ public struct DistributedSemaphore: Sendable {
         try await tryAcquire(permits: count, timeout: .zero, file: file, line: line)
     }
 
-    /// Waits up to `timeout` for permits, and returns `nil` if they are not acquired in time. See
+    /// Waits up to `timeout` for permits, and returns `nil` if too few become free. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
     /// - Throws: Any error thrown by ``acquire(permits:timeout:onPosition:file:line:)``, except `timedOut`.

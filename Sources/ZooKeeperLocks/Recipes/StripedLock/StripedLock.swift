@@ -150,7 +150,7 @@ public struct StripedLock: Sendable {
         try await tryAcquire(keys, timeout: .zero, file: file, line: line)
     }
 
-    /// Waits up to `timeout` for the stripes of all `keys`, and returns `nil` if they are not acquired in time. See
+    /// Waits up to `timeout` for the stripes of all `keys`, and returns `nil` if one stays busy. See
     /// ``DistributedLock/tryAcquire(timeout:file:line:)``.
     ///
     /// - Throws: Any error thrown by ``acquire(_:timeout:onPosition:file:line:)``, except `timedOut`.
