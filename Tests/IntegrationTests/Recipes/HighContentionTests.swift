@@ -133,10 +133,8 @@ import ZooKeeperTestKit
     @Test(.enabled(if: !Sanitizer.isOn, "a sanitizer makes a thousand listings take minutes"), arguments: Kind.allCases)
     func releaseWakesAtMostTwoOfAThousandWaiters(kind: Kind) async throws {
         let (count, sessions, holders) = (1000, 20, 7)
-        try await TestServer.with { server in
-            var configuration = ZooKeeperClient.Configuration.quiet(server.connectString)
-            // A thousand listings of up to a thousand children are slow in a debug build.
-            configuration.requestTimeout = .seconds(60)
+        // In a debug build, a thousand listings of up to a thousand children can delay the holders' heartbeats.
+        try await TestServer.withLongSessions { server, configuration in
             var clients: [ZooKeeperClient] = []
             for _ in 0..<sessions { clients.append(try await ZooKeeperClient.connect(configuration)) }
             let watcher = clients[0]
@@ -164,6 +162,7 @@ import ZooKeeperTestKit
                 }
             }
             while try await watcher.children(path).count < held.count + count {
+                try #require(held.allSatisfy { $0.isHeld }, "a holder lost its lock before the queue was full")
                 try await Task.sleep(for: .milliseconds(50))
             }
             // Once the notification counters stop changing, every waiter has set its watches.
