@@ -103,6 +103,17 @@ tests:
           - {labels: '{alertname="LockCallsFailing"}', value: 1}
           - {labels: '{alertname="LockCallsTimingOut"}', value: 1}
 
+  - name: calls keep being rejected
+    interval: 30s
+    input_series:
+      - {series: 'zookeeper_recipe_calls{job="shop",instance="a",name="orders",outcome="acquired"}', values: '0+10x60'}
+      - {series: 'zookeeper_recipe_calls{job="shop",instance="a",name="orders",outcome="rejected"}', values: '0+1x60'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="LockCallsTimingOut"}', value: 1}
+
   - name: the leader is lost and not replaced
     interval: 30s
     input_series:

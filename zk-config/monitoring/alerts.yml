@@ -29,12 +29,12 @@ groups:
 
       - alert: LockCallsTimingOut
         expr: |
-          sum by (job, ensemble, recipe, name) (rate(zookeeper_recipe_calls{outcome="timed_out"}[5m]))
+          sum by (job, ensemble, recipe, name) (rate(zookeeper_recipe_calls{outcome=~"timed_out|rejected",recipe!="batch_claim"}[5m]))
           / sum by (job, ensemble, recipe, name) (rate(zookeeper_recipe_calls[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the calls for {{ $labels.name }} time out"
+          summary: "{{ $value | humanizePercentage }} of the calls for {{ $labels.name }} time out or are rejected"
           runbook_url: Sources/ZooKeeperLocks/ZooKeeperLocks.docc/Troubleshooting.md#a-lock-is-never-acquired
 
       - alert: LockCallsFailing

@@ -18,6 +18,7 @@ extension ZooKeeperClient.Configuration {
     /// | `request.timeout` | `ZOOKEEPER_REQUEST_TIMEOUT` | ``requestTimeout``, in seconds |
     /// | `connect.timeout` | `ZOOKEEPER_CONNECT_TIMEOUT` | ``connectTimeout``, in seconds |
     /// | `ephemeral.limit` | `ZOOKEEPER_EPHEMERAL_LIMIT` | ``maximumEphemeralBytes`` |
+    /// | `waiting.limit` | `ZOOKEEPER_WAITING_LIMIT` | ``maximumWaitingCalls`` |
     /// | `transport` | `ZOOKEEPER_TRANSPORT` | ``transport``: `c` or `nio` |
     /// | `user`, `password` | `ZOOKEEPER_USER`, `ZOOKEEPER_PASSWORD` | Digest ``credentials``; set both or neither |
     /// | `tls.enabled` | `ZOOKEEPER_TLS_ENABLED` | Whether to use ``tls``; any other `tls` key implies `true` |
@@ -57,7 +58,8 @@ extension ZooKeeperClient.Configuration {
         requestTimeout = try Self.seconds("request.timeout", config) ?? requestTimeout
         connectTimeout = try Self.seconds("connect.timeout", config) ?? connectTimeout
         timeoutsWithoutUnit = (requestTimeout, connectTimeout)
-        maximumEphemeralBytes = try Self.byteCount("ephemeral.limit", config) ?? maximumEphemeralBytes
+        maximumEphemeralBytes = try Self.count(of: "bytes", "ephemeral.limit", config) ?? maximumEphemeralBytes
+        maximumWaitingCalls = try Self.count(of: "calls", "waiting.limit", config)
         switch (try Self.string("user", config), try Self.string("password", config, isSecret: true)) {
         case (let user?, let password?): credentials = [.digest(user: user, password: password)]
         case (nil, nil): break
@@ -192,11 +194,11 @@ extension ZooKeeperClient.Configuration {
         return .seconds(seconds)
     }
 
-    private static func byteCount(_ key: ConfigKey, _ config: ConfigReader) throws -> Int? {
+    private static func count(of unit: String, _ key: ConfigKey, _ config: ConfigReader) throws -> Int? {
         let text = config.string(forKey: key) ?? config.int(forKey: key)?.description
         guard text != nil || hasValue(key, config) else { return nil }
         guard let count = text.flatMap({ Int($0) }) else {
-            throw invalidSetting("\(key) is not a whole number: set it to a number of bytes")
+            throw invalidSetting("\(key) is not a whole number: set it to a number of \(unit)")
         }
         return count
     }

@@ -58,6 +58,13 @@ extension ZooKeeperClient {
         ///   they cannot restart. Change this value only together with that setting.
         public var maximumEphemeralBytes = Session.defaultEphemeralLimit
 
+        /// The maximum number of lock calls that can wait at the same time, or `nil`, the default, for no limit.
+        ///
+        /// A call counts until it has its lock or fails. Further calls fail immediately with
+        /// ``ZooKeeperError/Code/tooManyWaitingCalls``. The calls for one lock can take only half of what other locks
+        /// leave free. Nested calls, jobs and elections are exempt. A service can start with 1,000.
+        public var maximumWaitingCalls: Int?
+
         /// See ``Session/LeaseSettings/minimumLeaseForHolder``.
         package var minimumLeaseForHolder = Duration.zero
 
@@ -215,6 +222,12 @@ extension ZooKeeperClient {
                 throw ZooKeeperError(
                     .invalidArgument, operation: "connect",
                     detail: "maximumEphemeralBytes must be between 1 and \(Int32.max), but is \(maximumEphemeralBytes)")
+            }
+            if let maximumWaitingCalls, maximumWaitingCalls < 1 {
+                throw ZooKeeperError(
+                    .invalidArgument, operation: "connect",
+                    detail:
+                        "maximumWaitingCalls must be at least 1, but is \(maximumWaitingCalls); omit it for no limit")
             }
             if let error = tls?.validationError ?? sasl?.validationError { throw error }
             for credential in credentials {

@@ -13,8 +13,8 @@ extension ZooKeeperClient {
         keeper.whenSession(handler).map(SessionWait.init)
     }
 
-    /// Whether the client has a session, which need not be connected.
-    package var hasSession: Bool { keeper.currentSession != nil }
+    /// The client's session, which need not be connected.
+    package var currentSession: Session? { keeper.currentSession }
 
     /// Removes a handler that is waiting for a session. Has no effect if the handler has already been called.
     package func stopWaitingForSession(_ wait: SessionWait) { keeper.stopWaiting(wait.id) }

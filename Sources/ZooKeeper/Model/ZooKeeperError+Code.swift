@@ -9,7 +9,7 @@ extension ZooKeeperError {
             case closed, cancelled, tooManyWatches, tooManyEphemeralNodes, tooManySessions, libraryMissing
             case invalidArgument, invalidConnectString, invalidPath, invalidTimeout, dataTooLarge
             case unimplemented, internalInconsistency, sequenceExhausted
-            case rolledBack
+            case rolledBack, tooManyWaitingCalls
             case server(Int32)
         }
         private let kind: Kind
@@ -98,6 +98,8 @@ extension ZooKeeperError {
         /// The session has no room for more ephemeral znodes; see
         /// ``ZooKeeperClient/Configuration/maximumEphemeralBytes``.
         public static let tooManyEphemeralNodes = Code(kind: .tooManyEphemeralNodes)
+        /// The client rejected a lock call because of ``ZooKeeperClient/Configuration/maximumWaitingCalls``.
+        public static let tooManyWaitingCalls = Code(kind: .tooManyWaitingCalls)
         /// The process has run out of file descriptors or threads and cannot open another session.
         public static let tooManySessions = Code(kind: .tooManySessions)
         /// ZooKeeper's C client, or a library that TLS or SASL needs, is not installed on this machine.
@@ -128,7 +130,7 @@ extension ZooKeeperError {
         var isRetriable: Bool {
             switch kind {
             case .connectionLost, .requestTimedOut, .sessionExpired, .sessionMoved, .throttled, .connectTimedOut,
-                .hostNotFound, .notReadOnly:
+                .hostNotFound, .notReadOnly, .tooManyWaitingCalls:
                 true
             default: false
             }

@@ -15,7 +15,10 @@ import Darwin
 /// Deadlines use `ContinuousClock`, so they include time during which the machine is suspended. Timer bodies run on
 /// this thread and must not block.
 package final class TimerThread: Sendable {
-    package struct ID: Hashable, Sendable { fileprivate let key: TimerHeap<@Sendable () -> Void>.Key }
+    package struct ID: Hashable, Sendable { fileprivate let key: TimerHeap<Body>.Key }
+
+    /// A bare closure would need an allocation to be stored in a generic type.
+    fileprivate struct Body { let run: @Sendable () -> Void }
 
     /// The shared instance. No timer can fire without the thread, so the first access blocks until it has started.
     package static let shared: TimerThread = {
@@ -26,7 +29,7 @@ package final class TimerThread: Sendable {
     private static let instance = TimerThread()
 
     private struct State {
-        var timers = TimerHeap<@Sendable () -> Void>()
+        var timers = TimerHeap<Body>()
         var isRunning = false
         var armed: Uptime?
         /// The underlying timer, or `nil` until the process has a free file descriptor for it.
@@ -52,9 +55,12 @@ package final class TimerThread: Sendable {
     /// Runs `body` on the timer thread at `due`, or as soon as possible if that time has passed.
     @discardableResult
     package func schedule(at due: ContinuousClock.Instant, _ body: @escaping @Sendable () -> Void) -> ID {
-        let due = Uptime(due)
-        return state.withLock { state in
-            let key = state.timers.insert(body, due: due)
+        schedule(atUptime: Uptime(due), body)
+    }
+
+    package func schedule(atUptime due: Uptime, _ body: @escaping @Sendable () -> Void) -> ID {
+        state.withLock { state in
+            let key = state.timers.insert(Body(run: body), due: due)
             if state.armed.map({ due < $0 }) ?? true { arm(due, &state) }
             return ID(key: key)
         }
@@ -94,7 +100,7 @@ package final class TimerThread: Sendable {
 
     private func fireDue() {
         while true {
-            let body = state.withLock { state -> (@Sendable () -> Void)? in
+            let body = state.withLock { state -> Body? in
                 if let body = state.timers.popDue(at: .now) { return body }
                 state.armed = nil
                 // With thousands of timeouts, waking for each one would cost more than running it.
@@ -103,7 +109,7 @@ package final class TimerThread: Sendable {
                 return nil
             }
             guard let body else { return }
-            body()
+            body.run()
         }
     }
 }

@@ -1,16 +1,20 @@
 /// A min-heap of values ordered by the instant at which they are due.
 struct TimerHeap<Value> {
-    struct Key: Hashable, Sendable { fileprivate let number: UInt64 }
+    struct Key: Hashable, Sendable { fileprivate let slot: UInt64 }
 
     private struct Entry {
-        var due: Uptime
+        /// Attoseconds since ``Uptime/origin``, because comparing two durations is a call into the standard library.
+        var due: Int128
+        /// Orders the entries that are due at the same instant.
         var number: UInt64
+        var slot: UInt64
+
+        func precedes(_ other: Entry) -> Bool { due < other.due || due == other.due && number < other.number }
     }
 
     private var heap: [Entry] = []
-    /// The values, keyed by entry number. A heap entry with no value here was cancelled, and is discarded when it
-    /// reaches the top.
-    private var values: [UInt64: Value] = [:]
+    /// A heap entry with no value here was cancelled, and is discarded when it reaches the top.
+    private var values = SlotArray<Value>()
     private var nextNumber: UInt64 = 0
 
     init() {}
@@ -20,21 +24,20 @@ struct TimerHeap<Value> {
     var capacityInUse: Int { heap.count }
 
     mutating func insert(_ value: Value, due: Uptime) -> Key {
-        let number = nextNumber
+        let slot = values.insert(value)
+        heap.append(Entry(due: (due - .origin).attoseconds, number: nextNumber, slot: slot))
         nextNumber += 1
-        values[number] = value
-        heap.append(Entry(due: due, number: number))
         siftUp(heap.count - 1)
-        return Key(number: number)
+        return Key(slot: slot)
     }
 
     @discardableResult
     mutating func remove(_ key: Key) -> Value? {
-        let value = values.removeValue(forKey: key.number)
+        let value = values.remove(key.slot)
         // Most timers are cancelled, because most acquisitions do not time out. Compact the heap so that their entries
         // do not accumulate.
         if heap.count > 64, heap.count > 2 * values.count {
-            heap.removeAll { values[$0.number] == nil }
+            heap.removeAll { values.index(of: $0.slot) == nil }
             for index in stride(from: heap.count / 2 - 1, through: 0, by: -1) { siftDown(index) }
         }
         return value
@@ -43,17 +46,17 @@ struct TimerHeap<Value> {
     /// The instant at which the earliest value is due.
     var earliest: Uptime? {
         mutating get {
-            while let top = heap.first, values[top.number] == nil { removeTop() }
-            return heap.first?.due
+            while let top = heap.first, values.index(of: top.slot) == nil { removeTop() }
+            return heap.first.map { .origin + Duration(attoseconds: $0.due) }
         }
     }
 
     /// Removes and returns the earliest value if it is due at `now`.
     mutating func popDue(at now: Uptime) -> Value? {
         guard let earliest, earliest <= now else { return nil }
-        let number = heap[0].number
+        let slot = heap[0].slot
         removeTop()
-        return values.removeValue(forKey: number)
+        return values.remove(slot)
     }
 
     private mutating func removeTop() {
@@ -62,28 +65,23 @@ struct TimerHeap<Value> {
         siftDown(0)
     }
 
-    private func precedes(_ lhs: Int, _ rhs: Int) -> Bool {
-        (heap[lhs].due, heap[lhs].number) < (heap[rhs].due, heap[rhs].number)
-    }
-
     private mutating func siftUp(_ start: Int) {
         var index = start
-        while index > 0, precedes(index, (index - 1) / 2) {
+        while index > 0, heap[index].precedes(heap[(index - 1) / 2]) {
             heap.swapAt(index, (index - 1) / 2)
             index = (index - 1) / 2
         }
     }
 
     private mutating func siftDown(_ start: Int) {
-        var index = start
-        while true {
-            var least = index
-            for child in 2 * index + 1...2 * index + 2 where child < heap.count && precedes(child, least) {
-                least = child
+        heap.withUnsafeMutableBufferPointer { heap in
+            var index = start
+            while case var child = 2 * index + 1, child < heap.count {
+                if child + 1 < heap.count, heap[child + 1].precedes(heap[child]) { child += 1 }
+                guard heap[child].precedes(heap[index]) else { return }
+                heap.swapAt(index, child)
+                index = child
             }
-            guard least != index else { return }
-            heap.swapAt(index, least)
-            index = least
         }
     }
 }

@@ -37,7 +37,8 @@ struct Behavior {
         // A failover fits in the pause that a holder tolerates.
         let left = max(client.sessionTimeout / 4, .seconds(1)) - client.silence
         // Without a session, a call sends nothing, and needs a moment to report a closed client or a rejected credential.
-        return min(client.configuration.requestTimeout, max(left, client.hasSession ? .zero : .milliseconds(50)))
+        return min(
+            client.configuration.requestTimeout, max(left, client.currentSession == nil ? .milliseconds(50) : .zero))
     }
 
     /// Returns the error for a wait that timed out for another reason than a busy lock.
@@ -49,6 +50,9 @@ struct Behavior {
         error.isAlwaysThrown = true
         return .session(error)
     }
+
+    /// Whether calls with timeouts stay in the client as soon as their lock's queue is long, before any has timed out.
+    var avoidsLongQueues: Bool { !isV1 }
 
     // MARK: Cancellation and loss
 

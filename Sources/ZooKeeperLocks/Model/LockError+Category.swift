@@ -48,7 +48,7 @@ extension LockError {
         switch error.code {
         case .cancelled: return .cancelled
         case .closed: return .shuttingDown
-        case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions: return .overloaded
+        case .tooManyEphemeralNodes, .tooManyWatches, .tooManySessions, .tooManyWaitingCalls: return .overloaded
         case .invalidArgument, .invalidPath, .invalidACL, .dataTooLarge: return .invalidUse
         default: return error.isRetriable ? .unavailable : .misconfigured
         }

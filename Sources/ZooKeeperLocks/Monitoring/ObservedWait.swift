@@ -5,13 +5,15 @@ internal import CoreMetrics
 #endif
 
 /// Records the metrics and the span for one wait, starting when the lock is requested.
-struct ObservedWait {
+final class ObservedWait: Sendable {
     enum Outcome: String, CaseIterable {
         case acquired
         /// A call that does not wait found the lock held. The totals and the spans report this as `timedOut`.
         case unavailable
         case timedOut = "timed_out"
         case cancelled
+        /// The client had too many waiting calls.
+        case rejected
         case failed
 
         init(_ error: LockError) {
@@ -20,6 +22,7 @@ struct ObservedWait {
             case .cancelled: self = .cancelled
             // A shutdown ends waits on purpose, so it is not a failure that should raise an alert.
             case .session(let error) where error.code == .closed: self = .cancelled
+            case .session(let error) where error.code == .tooManyWaitingCalls: self = .rejected
             default: self = .failed
             }
         }
@@ -30,8 +33,14 @@ struct ObservedWait {
     private let observed: (metrics: LockMetrics, start: Uptime, key: UInt64?)?
     #endif
 
-    init(_ lockQueue: LockQueue) {
-        span = LockSpan.start("zookeeper.lock.wait", lockQueue.path)
+    /// Returns `nil` if the application has neither metrics nor a tracer.
+    static func start(_ lockQueue: LockQueue) -> ObservedWait? {
+        let span = LockSpan.start("zookeeper.lock.wait", lockQueue.path)
+        return span == nil && lockQueue.metrics == nil ? nil : ObservedWait(lockQueue, span)
+    }
+
+    private init(_ lockQueue: LockQueue, _ span: LockSpan?) {
+        self.span = span
         #if MetricsSupport
         observed = lockQueue.metrics.map { metrics in
             let start = Uptime.now
@@ -56,6 +65,13 @@ struct ObservedWait {
         // A timeout with another error has a cause in the session, such as a lack of room.
         let isUnavailable = if case .timedOut = error { timeout == .zero } else { false }
         record(isUnavailable ? .unavailable : outcome, isHandover: false)
+    }
+
+    /// Counts a call that was rejected without having begun a wait.
+    static func recordRejection(in metrics: LockMetrics?) {
+        #if MetricsSupport
+        metrics?.series.calls[.rejected]?.increment()
+        #endif
     }
 
     private func record(_ outcome: Outcome, isHandover: Bool) {

@@ -3,12 +3,7 @@ struct LazyHeap<Element: Comparable & Sendable>: Sendable {
     private var elements: [Element] = []
     private var compactionCount = 64
 
-    mutating func insert(_ element: Element, isCurrent: (Element) -> Bool) {
-        // Stale elements would otherwise accumulate behind a first one that stays. A sorted array is a valid heap.
-        if elements.count >= compactionCount {
-            elements = elements.filter(isCurrent).sorted()
-            compactionCount = max(64, 2 * elements.count)
-        }
+    mutating func insert(_ element: Element) {
         var index = elements.count
         elements.append(element)
         while index > 0, element < elements[(index - 1) / 2] {
@@ -19,17 +14,25 @@ struct LazyHeap<Element: Comparable & Sendable>: Sendable {
 
     /// Returns the least element that is current, and drops the stale ones ahead of it.
     mutating func first(isCurrent: (Element) -> Bool) -> Element? {
-        while let first = elements.first, !isCurrent(first) {
-            elements.swapAt(0, elements.count - 1)
-            elements.removeLast()
-            var index = 0
-            while case var child = 2 * index + 1, child < elements.count {
-                if child + 1 < elements.count, elements[child + 1] < elements[child] { child += 1 }
-                guard elements[child] < elements[index] else { break }
-                elements.swapAt(index, child)
-                index = child
-            }
+        // Stale elements would otherwise accumulate behind a first one that stays. A sorted array is a valid heap.
+        if elements.count >= compactionCount {
+            elements = elements.filter(isCurrent).sorted()
+            compactionCount = max(64, 2 * elements.count)
         }
+        while let first = elements.first, !isCurrent(first) { removeFirst() }
         return elements.first
+    }
+
+    private mutating func removeFirst() {
+        let last = elements.removeLast()
+        elements.withUnsafeMutableBufferPointer { heap in
+            var index = 0
+            while case var child = 2 * index + 1, child < heap.count {
+                if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
+                guard heap[child] < last else { break }
+                (heap[index], index) = (heap[child], child)
+            }
+            if !heap.isEmpty { heap[index] = last }
+        }
     }
 }

@@ -32,6 +32,10 @@ def arguments():
         help="only calls that arrive at a fixed rate; each step is a multiple of the library's capacity and a number of seconds; "
         f"default: {overload.DEFAULT_STEPS}",
     )
+    parser.add_argument(
+        "--runs", metavar="N", type=int, choices=range(1, 100), default=1,
+        help="with --overload, how often this package runs each step above its capacity; the median counts",
+    )
     parser.add_argument("--peers", metavar="LIST", help=f"of {','.join(e.name for e in contenders.ALL[1:])}; default: all")
     parser.add_argument("--earlier", metavar="COMMIT", help="have this package as it was at COMMIT take part, too")
     parser.add_argument("--workloads", metavar="LIST", help=f"of {','.join(groups)}, or one such as W3a-100; default: all")
@@ -139,7 +143,7 @@ def main():
             warm_up = bench.warm_up()
             began = time.monotonic()
         if options.overload:
-            libraries = {entry.name: overload.measure(bench, entry, options.overload) for entry in options.peers}
+            libraries = {entry.name: overload.measure(bench, entry, options.overload, options.runs) for entry in options.peers}
             took = time.monotonic() - began
             files = overload_report.write(output_stem(options, "-overload"), setup(environment, warm_up, took), libraries)
             return say(f"measured in {took:.0f} s; written: {' '.join(files)}")

@@ -220,6 +220,7 @@ _KNOWN_PATHS = "the C floors only lock paths that they created before the measur
 def _floor(protocol, name=None, on_loop=False, **more):
     cannot = {"W5": _TIMES_ONLY, "W7": _TIMES_ONLY, "W8": "its names and data are shorter than a lock's need be", **more}
     cannot["W12"] = cannot["W9-keys"] = cannot["W9-keys-allocations"] = _KNOWN_PATHS
+    cannot["W9-timeout"] = cannot["W9-timeout-memory"] = "the C floors have no timeouts"
     cannot["W1-idle"] = cannot["W9-idle"] = _TIGHT_LOOP
     return Entry(f"floor-{name or protocol}", lambda: _build_floor(protocol, on_loop), cannot=cannot)
 
@@ -235,12 +236,14 @@ def earlier(commit):
 
 
 OURS = "ours"
+LIMITED = "ours-limited"
 _NOT_DEEP = {f"{group}-{depth}": _POLLS for group in ("W3a", "W3b") for depth in (1000, 5000)}
 ALL = [
     Entry(OURS, _build_ours),
     Entry("ours-threaded", _build_ours_threaded, cannot={"W9": _COUNTED_ONCE}),
     Entry("ours-nio", _build_ours_nio, cannot={"W9": _COUNTED_ONCE}),
     Entry("ours-unkeyed", _build_ours, only=("W12",), key_options={"unkeyed": True}),
+    Entry(LIMITED, lambda: ["env", "ZOOKEEPER_WAITING_LIMIT=1000", *_build_ours()], only=("W12",)),
     _floor("fast"),
     _floor("default", **{"W9": _SAME_BUT_SLOWER}),
     _floor("safe", **{"W1": _SAME, "W1-background": _SAME, "W4": _SAME, "W9": _SAME}),

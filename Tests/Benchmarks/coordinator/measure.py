@@ -38,6 +38,7 @@ def expected_grants(request: dict) -> int:
         "cycle": request.get("locks", 1) * request.get("cycles", 0),
         "revisit": request.get("locks", 1) * request.get("cycles", 0),
         "keys": request.get("tasks", 1) * request.get("cycles", 0),
+        "backlog": request.get("waiters") or request.get("tasks", 1) * request.get("cycles", 0),
         "contend": request.get("grants", 0),
         "chain": request.get("depth", 0) + 1,
     }[request["workload"]]
@@ -251,7 +252,7 @@ class Bench:
         is_fresh = workload.kind == "fresh"
         contender = self.start(entry, f"{entry.name}-{workload.name}") if is_fresh else self.contender(entry)
         witness = self.environment.get("witness") if entry.server == "zookeeper" else None
-        locks = 0 if request["workload"] == "idle" else request.get("locks", 1)
+        locks = 0 if request["workload"] in ("idle", "backlog") else request.get("locks", 1)
         try:
             before = witness.entries(request["path"], locks)[0] if witness else 0
             if workload.group == "W8":

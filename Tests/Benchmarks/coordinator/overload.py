@@ -12,7 +12,7 @@ from kazoo.exceptions import KazooException
 from . import contenders, figures, processes, workloads
 from .measure import Bench, Failed, say
 
-PEERS = ("curator", "etcd")
+PEERS = (contenders.LIMITED, "curator", "etcd")
 DEFAULT_STEPS = "0.5:8,1:8,2:60,5:10"
 TIMEOUT_SECONDS = 2
 # The start of a step is not measured. At twice the capacity, a FIFO queue takes this long to delay a call by its timeout.
@@ -42,9 +42,11 @@ class StepResult:
     """The figures for the part of a step that follows the ramp. Rates are per second."""
 
     step: Step
+    # Measured directly before the step, because the speed of the machine varies.
+    capacity: float
     arrival_rate: float
     grant_rate: float
-    # Calls that failed for a reason other than their timeout.
+    # Calls that failed for a reason other than their timeout or the limit on waiting calls.
     failures: int
     p99_wait_ms: float | None
     longest_lag_ms: float
@@ -55,20 +57,26 @@ class StepResult:
     client_cpu: float
     server_cpu: float
 
+    @property
+    def share(self) -> float:
+        return self.grant_rate / self.capacity
+
 
 @dataclass
 class Series:
     """The results of one library."""
 
-    capacity: float = 0
     tasks: int = 0
-    # The same measurement after the last step, which shows how far the speed of the machine has drifted.
-    final_capacity: float | None = None
     results: list[StepResult] = field(default_factory=list)
     problem: str | None = None
 
     def at(self, factor: float) -> StepResult | None:
-        return next((result for result in self.results if result.step.factor == factor), None)
+        """Returns the run of a step that granted the median share of its capacity."""
+        runs = sorted((result for result in self.results if result.step.factor == factor), key=lambda result: result.share)
+        return runs[(len(runs) - 1) // 2] if runs else None
+
+    def medians(self) -> list[StepResult]:
+        return [result for result in self.results if result is self.at(result.step.factor)]
 
 
 def parse_steps(text: str) -> list[Step]:
@@ -118,14 +126,14 @@ class Load:
             cycles = math.ceil(rates[-1] / tasks)
         return figures.median(rates)
 
-    def capacity(self) -> tuple[float, int]:
-        """Returns the best closed-loop rate, and the number of tasks that reached it."""
+    def best_task_count(self) -> int:
+        """Returns the number of tasks that reaches the best closed-loop rate."""
         few, many = TASK_COUNTS
         rate = self.closed_loop_rate(few)
         # With a slow library, that many tasks would by themselves delay the calls until they time out.
         if many / rate > TIMEOUT_SECONDS / 2:
-            return rate, few
-        return max((rate, few), (self.closed_loop_rate(many), many))
+            return few
+        return many if self.closed_loop_rate(many) > rate else few
 
     def cpu_seconds(self) -> tuple[float, float]:
         """Returns the CPU time of the client, and that of its servers."""
@@ -146,12 +154,13 @@ class Load:
 
     def run(self, step: Step, series: Series) -> None:
         """Adds the result of a step to `series`, and waits until the client and the servers have recovered."""
+        capacity = self.closed_loop_rate(series.tasks)
         parent = f"/{self.entry.name}-{len(series.results)}"
         witness = self.bench.environment["witness"] if self.entry.server == "zookeeper" else None
         if witness:
             witness.create_parent(parent)
         schedule = {
-            "rate": step.factor * series.capacity, "seconds": step.seconds, "ramp_seconds": RAMP_SECONDS,
+            "rate": step.factor * capacity, "seconds": step.seconds, "ramp_seconds": RAMP_SECONDS,
             "timeout_seconds": TIMEOUT_SECONDS, "bucket_us": BUCKET_MICROSECONDS,
         }
         self.client.send({"workload": "arrivals", "path": parent, "tasks": series.tasks, "schedule": schedule})
@@ -166,27 +175,27 @@ class Load:
             raise Failed(f"{grants} keys were locked, but the server created only {created} paths")
         series.results.append(
             StepResult(
-                step, tally["arrivals"] / seconds, grants / seconds, tally["failures"], p99_milliseconds(tally["wait_counts"]),
+                step, capacity, tally["arrivals"] / seconds, grants / seconds, tally["failures"], p99_milliseconds(tally["wait_counts"]),
                 tally["longest_lag_ns"] / 1e6, early, late, client_cpu, server_cpu,
             )
         )
-        say(f"{self.entry.name} at {step.factor:g} times {series.capacity:,.0f}: {grants / seconds:,.0f} grants/s")
+        say(f"{self.entry.name} at {step.factor:g} times {capacity:,.0f}: {grants / seconds:,.0f} grants/s")
         if witness:
             witness.delete_keys(parent)
         processes.until(self.is_idle, "the client and the servers are idle")
 
 
-def measure(bench: Bench, entry: contenders.Entry, steps: list[Step]) -> Series:
-    """Measures a library's capacity, and then each step. A failure ends the series."""
+def measure(bench: Bench, entry: contenders.Entry, steps: list[Step], runs: int) -> Series:
+    """Measures each step, and repeats those that overload this package. A failure ends the series."""
     series = Series(problem=entry.missing)
     if entry.missing:
         return series
     try:
         load = Load(bench, entry)
-        series.capacity, series.tasks = load.capacity()
+        series.tasks = load.best_task_count()
         for step in steps:
-            load.run(step, series)
-        series.final_capacity = load.closed_loop_rate(series.tasks)
+            for _ in range(runs if step.factor > 1 and entry.name in (contenders.OURS, contenders.LIMITED) else 1):
+                load.run(step, series)
     except (processes.ContenderFailed, Failed, KazooException, RuntimeError) as problem:
         series.problem = str(problem) or repr(problem)
         say(f"{entry.name}: {series.problem}")

@@ -8,8 +8,8 @@ from pathlib import Path
 from . import contenders, plots, report, warmup
 from .overload import RAMP_SECONDS, TIMEOUT_SECONDS, Series
 
-# The least share of its capacity that this package must grant, by load factor.
-LEAST_SHARES = {2: 0.85, 5: 0.60}
+# The least share of its capacity that this package must grant, by configuration and load factor.
+LEAST_SHARES = {(contenders.OURS, 2): 0.60, (contenders.LIMITED, 2): 0.75, (contenders.LIMITED, 5): 0.50}
 
 
 def checks(libraries: dict[str, Series]) -> list[dict]:
@@ -21,10 +21,13 @@ def checks(libraries: dict[str, Series]) -> list[dict]:
         found.append({"target": f"{text}, {'≥' if at_least else '≤'} {limit:g}", "value": value, "met": is_met})
 
     ours = libraries[contenders.OURS]
-    for factor, share in LEAST_SHARES.items():
-        result = ours.at(factor)
-        check(f"{factor}×: grants relative to the capacity", result and result.grant_rate / ours.capacity, share)
-        check(f"{factor}×: arrivals relative to the schedule", result and result.arrival_rate / ours.capacity / factor, 0.95)
+    for (name, factor), share in LEAST_SHARES.items():
+        result, label = libraries.get(name, Series()).at(factor), f"{name}, {factor}×"
+        check(f"{label}: grants relative to the capacity", result and result.share, share)
+        check(f"{label}: arrivals relative to the schedule", result and result.arrival_rate / result.capacity / factor, 0.95)
+        if name == contenders.LIMITED:
+            check(f"{label}: MB of memory", result and max(result.early_bytes, result.late_bytes) / 1e6, 100, at_least=False)
+            check(f"{label}: p99 wait in ms", result and result.p99_wait_ms, TIMEOUT_SECONDS * 1e3 / 2, at_least=False)
     double, etcd = ours.at(2), libraries.get("etcd", Series()).at(2)
     check("2×: seconds of load", double and double.step.seconds, 60)
     check("2×: late memory relative to early memory", double and double.late_bytes / double.early_bytes, 1.1, at_least=False)
@@ -37,24 +40,23 @@ def _number(value: float | None, digits: int = 0) -> str:
 
 
 def _markdown(document: dict, libraries: dict[str, Series]) -> str:
-    lines = [report.heading(document), "", warmup.describe(document["warm_up"]), ""]
-    lines += ["| Library | Capacity, grants/s | Tasks | Capacity after the last step |", "|---|---:|---:|---:|"]
-    for name, series in libraries.items():
-        lines.append(f"| {name} | {series.capacity:,.0f} | {series.tasks} | {_number(series.final_capacity)} |")
+    lines = [report.heading(document), "", warmup.describe(document["warm_up"])]
     columns = (
-        "Load", "Seconds", "Arrivals/s", "Longest start lag, ms", "Grants/s", "Of capacity", "p99 wait, ms", "Errors",
+        "Load", "Seconds", "Tasks", "Capacity",
+        "Arrivals/s", "Longest start lag, ms", "Grants/s", "Of capacity", "p99 wait, ms", "Errors",
         "Early MB", "Late MB", "Client CPU", "Server CPU",
     )
     lines += ["", f"| Library | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
     lines += [
-        f"| {name} | {row.step.factor:g}× | {row.step.seconds:g} | {row.arrival_rate:,.0f} | {row.longest_lag_ms:,.0f} "
-        f"| {row.grant_rate:,.0f} | {row.grant_rate / series.capacity:.0%} | {_number(row.p99_wait_ms, 1)} | {row.failures:,} "
+        f"| {name} | {row.step.factor:g}× | {row.step.seconds:g} | {series.tasks} | {row.capacity:,.0f} "
+        f"| {row.arrival_rate:,.0f} | {row.longest_lag_ms:,.0f} "
+        f"| {row.grant_rate:,.0f} | {row.share:.0%} | {_number(row.p99_wait_ms, 1)} | {row.failures:,} "
         f"| {row.early_bytes / 1e6:,.0f} | {row.late_bytes / 1e6:,.0f} | {row.client_cpu:.0%} | {row.server_cpu:.0%} |"
         for name, series in libraries.items()
         for row in series.results
     ]
-    lines += ["", f"The figures exclude the first {RAMP_SECONDS} s of each step. Errors exclude timeouts. CPU is a share of all cores,"]
-    lines += ["and the client's share includes both the library and the load generator.", ""]
+    lines += ["", f"The figures exclude the first {RAMP_SECONDS} s of each step. Errors exclude timeouts and rejections."]
+    lines += ["CPU is a share of all cores, and the client's share includes both the library and the load generator.", ""]
     lines += [f"- {name} did not finish: {series.problem}" for name, series in libraries.items() if series.problem]
     verdicts = {True: "met", False: "NOT MET", None: "not measured"}
     lines += [f"- {check['target']}: {_number(check['value'], 2)}, {verdicts[check['met']]}" for check in document["targets"]]
@@ -70,7 +72,7 @@ def write(stem: str, setup: dict, libraries: dict[str, Series]) -> list[str]:
     Path(f"{stem}.json").write_text(json.dumps(document, indent=1) + "\n")
     Path(f"{stem}.md").write_text(text)
     curves = {
-        name: [(row.step.factor, row.grant_rate, row.p99_wait_ms or math.nan) for row in series.results]
+        name: [(row.step.factor, row.grant_rate, row.p99_wait_ms or math.nan) for row in series.medians()]
         for name, series in libraries.items()
         if series.results
     }

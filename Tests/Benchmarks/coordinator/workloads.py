@@ -227,6 +227,11 @@ ALL = [
         lambda answer: answer["instructions"], "instructions", (1, 1), warm_up=(0, 0), kind="instructions", timeout=120,
     ),
     _instructions("W9-keys", "withLock on a new key, with 64 tasks", _NEW_KEYS),
+    _instructions("W9-timeout", "withLock that times out in the client", {"workload": "backlog", "tasks": 2_000, "cycles": 1}),
+    Workload(
+        "W9-timeout-memory", "W9", "W9 memory for each withLock that waits in the client, including its task",
+        {"workload": "backlog", "waiters": 30_000}, _bytes_per_waiter, "bytes", (1, 1), warm_up=(0, 0), kind="fresh", timeout=120,
+    ),
     _instructions("W9-idle", "withLock on an idle lock", {"workload": "revisit", "locks": 200, "cycles": 1, "pause_ms": IDLE_MS}),
     _instructions(
         "W9-handover", "acquire, wait and handover in a queue over eight sessions",

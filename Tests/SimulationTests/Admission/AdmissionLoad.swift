@@ -11,6 +11,7 @@ struct AdmissionLoad {
         var bytes = 100
         var hold = 1
         var timeout: Int?
+        var avoidsLongQueue = false
     }
 
     private enum Event { case arrive, respond, expire, release }
@@ -51,6 +52,7 @@ struct AdmissionLoad {
         case .arrive:
             var demand = AdmissionDemand(kind: .exclusive, path: NodePath(unchecked: call.path), bytes: call.bytes)
             demand.locks.add(call.path.hashValue)
+            demand.avoidsLongQueue = call.avoidsLongQueue
             demand.timeout = call.timeout.map { (.milliseconds($0), conditions.now + .milliseconds($0)) }
             let (ticket, verdict) = queue.request(demand, for: id, conditions)
             tickets[id] = ticket

@@ -29,8 +29,10 @@ extension SimulationTests {
             for family in Self.families {
                 for tasks in Self.choices(family.taskCount, of: family.programs[...]) {
                     for units in family.outerUnits {
-                        setups += [false, true].map {
-                            .init(tasks: tasks, outerUnits: units, nestedUnits: family.nestedUnits, lacksWatches: $0)
+                        setups += [(false, Int.max), (true, .max), (false, 2)].map {
+                            .init(
+                                tasks: tasks, outerUnits: units, nestedUnits: family.nestedUnits, lacksWatches: $0,
+                                waitLimit: $1)
                         }
                     }
                 }
@@ -55,6 +57,18 @@ extension SimulationTests {
         @Test(arguments: Rule.allCases) func removingARuleBreaksItsProperty(rule: Rule) async {
             #expect(await Background.run { Self.propertyHolds(of: rule, removing: nil) })
             #expect(await Background.run { !Self.propertyHolds(of: rule, removing: rule) })
+        }
+
+        @Test(arguments: WaitLimit.Rule.allCases) func removingARuleOfTheLimitBreaksItsProperty(rule: WaitLimit.Rule)
+            async
+        {
+            func violation(removing rule: WaitLimit.Rule?) async -> String? {
+                let setup = AdmissionWorld.Setup(tasks: ["A B", "B", "B"], waitLimit: 2, removedLimitRule: rule)
+                return await Background.run { AdmissionWorld.explore(setup).violation }
+            }
+            #expect(await violation(removing: nil) == nil)
+            #expect(
+                await violation(removing: rule)?.hasPrefix(rule == .exemption ? "a nested call" : "one lock") == true)
         }
 
         private static func propertyHolds(of rule: Rule, removing removed: Rule?) -> Bool {
@@ -93,9 +107,24 @@ extension SimulationTests {
             #expect(grants >= 950)
         }
 
-        @Test func surplusCallsForAHotLockExpireInTheClient() async {
+        @Test(arguments: [false, true]) func queueOfAHotLockStaysShortBeforeTheFirstTimeout(avoids: Bool) async {
+            let (grants, lengths) = await Background.run {
+                let calls = (0..<900).map {
+                    Call(arrival: $0, path: "/hot", hold: 3, timeout: 1_000, avoidsLongQueue: avoids)
+                }
+                let load = AdmissionLoad(calls, limit: 2_000_000, until: 900, removing: nil)
+                return (load.grantCount(in: 0..<900), load.queueLengths[200...])
+            }
+            #expect(grants >= 295)
+            // With fewer znodes, the client would lose its share to one whose queue is not yet long.
+            #expect(lengths.allSatisfy { avoids ? (30...65).contains($0) : $0 > 100 })
+        }
+
+        @Test(arguments: [false, true]) func surplusCallsForAHotLockExpireInTheClient(avoids: Bool) async {
             let (grants, longest) = await Background.run {
-                let calls = (0..<6_000).map { Call(arrival: $0, path: "/hot", hold: 3, timeout: 1_000) }
+                let calls = (0..<6_000).map {
+                    Call(arrival: $0, path: "/hot", hold: 3, timeout: 1_000, avoidsLongQueue: avoids)
+                }
                 let load = AdmissionLoad(calls, limit: 2_000_000, until: 6_000, removing: nil)
                 return (load.grantCount(in: 3_000..<6_000), load.queueLengths[3_000...].reduce(0, max))
             }

@@ -1,7 +1,7 @@
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Runs a few tasks against the production ``AdmissionQueue``, in every possible order.
+/// Runs a few tasks against the production ``AdmissionQueue`` and ``WaitLimit``, in every possible order.
 ///
 /// A task is a chain of nested calls, such as `"A BC"`. A call has one letter for each lock, and takes one unit of room
 /// for each. Lower case is a read lock, `*` is an item of a batch claim, `+` is a direct create, and a call that starts
@@ -15,6 +15,8 @@ struct AdmissionWorld {
         var outerUnits = 2
         var nestedUnits = 1
         var lacksWatches = false
+        var waitLimit = Int.max
+        var removedLimitRule: WaitLimit.Rule?
     }
 
     private struct Call {
@@ -26,6 +28,8 @@ struct AdmissionWorld {
         var isClaim = false
         var isDirect = false
         var isRemote = false
+
+        var lockIDs: InlineBag<Int> { (1...26).reduce(into: InlineBag()) { if locks & 1 << $1 != 0 { $0.add($1) } } }
     }
 
     private enum Phase: Int { case unstarted, queued, entering, waiting, held, ended }
@@ -39,6 +43,10 @@ struct AdmissionWorld {
     /// For each call, a bit for every conflicting call that entered before it and has not ended.
     private var blockers: [Int]
     private var queue: Queue
+    private var limit: WaitLimit
+    private let placeCount: Int
+    /// The calls that have a place under the limit.
+    private var placed: Set<Int> = []
     private var conditions = AdmissionConditions(now: .origin, sessionTimeout: .seconds(10))
     /// The room that unrelated znodes take throughout.
     private let backgroundBytes: Int
@@ -56,6 +64,9 @@ struct AdmissionWorld {
         }
         (phases, tickets, blockers) = (calls.map { _ in .unstarted }, calls.map { _ in .max }, calls.map { _ in 0 })
         queue = Queue(limit: 32 * setup.nestedUnits * Self.unit, removedRule: rule)
+        (placeCount, limit) = (
+            setup.waitLimit, WaitLimit(freePlaces: setup.waitLimit, removedRule: setup.removedLimitRule)
+        )
         backgroundBytes = (30 * setup.nestedUnits - setup.outerUnits) * Self.unit
         (conditions.countedBytes, conditions.watchedBytes) = (backgroundBytes, setup.lacksWatches ? 900_000 : 0)
     }
@@ -108,14 +119,33 @@ struct AdmissionWorld {
         if call.isDirect, conditions.countedBytes + queue.reservedBytes + call.bytes > queue.limit { return end(id) }
         if call.isDirect { conditions.countedBytes += call.bytes }
         if call.isDirect || call.isRemote { return enter(id) }
+        guard takePlace(id) else { return end(id) }
         var demand = AdmissionDemand(
             kind: call.isClaim ? .claim : call.isShared ? .shared : .exclusive, path: NodePath(unchecked: "/lock"),
             bytes: call.bytes, caller: .init(depth: call.depth))
-        for lock in 1...26 where call.locks & 1 << lock != 0 { demand.locks.add(lock) }
+        demand.locks = call.lockIDs
         let (ticket, verdict) = queue.request(demand, for: id, conditions)
         (tickets[id], phases[id]) = (ticket, .queued)
         return verdict == .admitted ? enter(id) : true
     }
+
+    /// Returns whether the limit lets the call wait.
+    private mutating func takePlace(_ id: Int) -> Bool {
+        switch limit.enter(calls[id].lockIDs, depth: calls[id].depth, isLongRunning: false) {
+        case .exempt: if calls[id].depth == 0 { violation = "an outer call is not counted" }
+        case .accepted:
+            placed.insert(id)
+            if placed.count > placeCount { violation = "too many calls wait" }
+        case .clientIsFull, .lockIsFull:
+            let (common, any) = placed.reduce((~0, 0)) { ($0.0 & calls[$1].locks, $0.1 | calls[$1].locks) }
+            if common != 0, any & calls[id].locks == 0 { violation = "one lock has used up the limit" }
+            if calls[id].depth > 0 { violation = "a nested call is rejected" }
+            return false
+        }
+        return true
+    }
+
+    private mutating func leavePlace(_ id: Int) { if placed.remove(id) != nil { limit.leave(calls[id].lockIDs) } }
 
     private mutating func admitNext() -> Bool {
         for _ in 0..<100 {
@@ -149,6 +179,7 @@ struct AdmissionWorld {
 
     private mutating func respond(_ id: Int) -> Bool {
         phases[id] = blockers[id] == 0 ? .held : .waiting
+        if phases[id] == .held { leavePlace(id) }
         if calls[id].isClaim {
             let drawn = queue.draw(calls[id].bytes, from: tickets[id], countedBytes: conditions.countedBytes)
             if drawn != calls[id].bytes { violation = "a claim cannot use its reservation" }
@@ -164,12 +195,14 @@ struct AdmissionWorld {
             conditions.countedBytes -= calls[id].bytes
         }
         _ = queue.remove(tickets[id], conditions)
+        leavePlace(id)
         for other in calls.indices {
             blockers[other] &= other == id ? 0 : ~(1 << id)
             if other >= id, calls[other].task == calls[id].task { phases[other] = .ended }
         }
         if phases.allSatisfy({ $0 == .ended }),
             queue.reservedBytes != 0 || queue.waitingBytes != 0 || !queue.locks.isEmpty
+                || limit.freePlaces != placeCount || !limit.callsByLock.isEmpty
         {
             violation = "the counts do not return to zero"
         }

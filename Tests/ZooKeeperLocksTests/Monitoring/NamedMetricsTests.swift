@@ -42,6 +42,23 @@ import ZooKeeperTestKit
         try #require(try metrics.expectMeter("zookeeper.\(label)", dimensions).lastValue)
     }
 
+    @Test func rejectedCallsHaveTheirOwnOutcome() async throws {
+        var configuration = MemoryEnsemble.configuration
+        configuration.maximumWaitingCalls = 1
+        let client = try await withMetricsFactory(metrics) { try await ensemble.connect(configuration) }
+        let orders = try client.keyedLock("/orders", options: named("orders"))
+        let place = try WaitingPlace.take(for: .lock, at: .root, depth: 0, on: client)
+        await #expect(throws: LockError.self) { try await orders.acquire("1") }
+        await #expect(throws: LockError.self) { try await client.batchClaim("/rows").claim(["a"], upTo: 1) }
+        place?.leave()
+        for series in [ordersSeries, [("recipe", "batch_claim"), ("name", "unnamed")]] {
+            #expect(
+                try ["rejected", "failed"].map { try count("recipe.calls", series + [("outcome", $0)]) } == [1, 0])
+            #expect(try value("recipe.waiting", series) == 0)
+        }
+        await client.close()
+    }
+
     @Test func allKeysOfAKeyedLockReportUnderItsName() async throws {
         try await withClient { client in
             let orders = try client.keyedLock("/orders", options: named("orders"))

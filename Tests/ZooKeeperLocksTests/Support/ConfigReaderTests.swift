@@ -13,11 +13,11 @@ import ZooKeeper
         let all = try read([
             "ZOOKEEPER_SERVERS": "zk1:2181,zk2:2181/shop", "ZOOKEEPER_SESSION_TIMEOUT": "15",
             "ZOOKEEPER_REQUEST_TIMEOUT": "2.5", "ZOOKEEPER_CONNECT_TIMEOUT": "3", "ZOOKEEPER_USER": "shop",
-            "ZOOKEEPER_PASSWORD": "secret", "ZOOKEEPER_EPHEMERAL_LIMIT": "500000",
+            "ZOOKEEPER_PASSWORD": "secret", "ZOOKEEPER_EPHEMERAL_LIMIT": "500000", "ZOOKEEPER_WAITING_LIMIT": "1000",
             "ZOOKEEPER_FOLLOW_RECONFIGURATION": "true",
         ])
         #expect(all.followsReconfiguration)
-        #expect(all.maximumEphemeralBytes == 500_000)
+        #expect(all.maximumEphemeralBytes == 500_000 && all.maximumWaitingCalls == 1_000)
         #expect(all.servers == "zk1:2181,zk2:2181/shop")
         #expect(all.sessionTimeout == .seconds(15))
         #expect(all.requestTimeout == .milliseconds(2500))
@@ -25,7 +25,7 @@ import ZooKeeper
         #expect(all.credentials == [.digest(user: "shop", password: "secret")])
         let few = try read(["ZOOKEEPER_SERVERS": "zk1"])
         #expect(few.sessionTimeout == ZooKeeperClient.Configuration(servers: "zk1").sessionTimeout)
-        #expect(few.credentials.isEmpty && !few.followsReconfiguration)
+        #expect(few.credentials.isEmpty && !few.followsReconfiguration && few.maximumWaitingCalls == nil)
     }
 
     @Test func behaviorVersionIsReadAndAnUnknownOneIsRejected() throws {
@@ -54,6 +54,7 @@ import ZooKeeper
             ("connect.timeout", ConfigValue(.double(.nan), isSecret: false)), ("user", 4711), ("password", 4711),
             ("tls.enabled", 4711), ("tls.enabled", 0.5), ("tls.ca", true), ("tls.keyPassword", 4711), ("tls", true),
             ("sasl.mechanism", true), ("sasl.password", 4711), ("ephemeral.limit", "2 MB"), ("ephemeral.limit", 0.5),
+            ("waiting.limit", "many"),
         ] as [(AbsoluteConfigKey, ConfigValue)])
     func valueOfTheWrongTypeIsAnErrorThatNamesTheKey(_ key: AbsoluteConfigKey, _ value: ConfigValue) throws {
         let error = try #require(throws: ZooKeeperError.self) { try read(key, value) }

@@ -26,7 +26,9 @@ struct InstanceCommand: AsyncParsableCommand, Sendable {
         signal(SIGINT, SIG_IGN)
         exitWithParent()
         let sale = assignment.sale
-        let client = try ZooKeeperClient(sale.environment.configuration("flash-sale"))
+        var configuration = try sale.environment.configuration("flash-sale")
+        configuration.maximumWaitingCalls = sale.waitingLimit
+        let client = try ZooKeeperClient(configuration)
         let shop = Shop(
             sale: sale, instance: assignment.number, client: client,
             store: Store(database: try sale.environment.openDatabase()))

@@ -36,8 +36,10 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
                 let start = ContinuousClock.now
                 let injector = FaultInjector(processes: processes, sale: sale, report: report, isOn: faults)
                 let done = Atomic(0)
+                let rejected = Atomic(0)
                 let outcomes = try await LoadGenerator(
-                    buyers: buyers, timeout: sale.lockTimeout + .seconds(10), shops: shops
+                    buyers: buyers, timeout: sale.lockTimeout + .seconds(10), shops: shops,
+                    onRejection: { rejected.add(1, ordering: .relaxed) }
                 ).buy { outcome in
                     if outcome == .bought { injector.recordSale() }
                     let count = done.add(1, ordering: .relaxed).newValue
@@ -46,7 +48,9 @@ struct LoadCommand: AsyncParsableCommand, Sendable {
                 let seconds = (ContinuousClock.now - start) / .seconds(1)
                 await injector.waitUntilResumed()
                 let store = Store(database: try sale.environment.openDatabase())
-                return Verdict(try await store.totals(), pieces: sale.pieces, outcomes, seconds: seconds)
+                return Verdict(
+                    try await store.totals(), pieces: sale.pieces, outcomes,
+                    rejected: rejected.load(ordering: .relaxed), seconds: seconds)
             }
         }
         report.emit(verdict)
@@ -74,15 +78,18 @@ struct Verdict: Report.Event {
     var changedTheirMinds: Int
     var unanswered: Int
     var refused: Int
+    var tooManyRequests: Int
     var seconds: Double
 
-    init(_ figures: Store.Totals, pieces: Int, _ outcomes: [LoadGenerator.Outcome: Int], seconds: Double) {
+    init(_ figures: Store.Totals, pieces: Int, _ outcomes: [LoadGenerator.Outcome: Int], rejected: Int, seconds: Double)
+    {
         sold = figures.paid
         oversold = max(0, figures.paid + figures.reserved + figures.expired - pieces)
         soldOut = outcomes[.soldOut] ?? 0
         changedTheirMinds = outcomes[.changedItsMind] ?? 0
         unanswered = outcomes[.unanswered] ?? 0
         refused = figures.refused
+        tooManyRequests = rejected
         self.seconds = (seconds * 10).rounded() / 10
     }
 
@@ -92,6 +99,7 @@ struct Verdict: Report.Event {
         """
         \(sold) sold, \(oversold) oversold, in \(seconds) s
         \(soldOut) found it sold out, \(changedTheirMinds) did not pay, \(unanswered) got no response
+        \(tooManyRequests) requests were rejected with 429 and retried
         \(refused) writes were rejected because of a stale fencing token
         """
     }

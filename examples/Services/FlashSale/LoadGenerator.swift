@@ -14,6 +14,8 @@ struct LoadGenerator: Sendable {
     var timeout: Duration
     /// The base URLs of the instances, such as `http://127.0.0.1:8080`.
     var shops: [String]
+    /// Called for each response with the status 429.
+    var onRejection: @Sendable () -> Void
     /// One buyer in `clicksTwice` submits the order twice, and one in `changesItsMind` does not pay.
     static let oneIn = (clicksTwice: 10, changesItsMind: 20)
     private static let buyersPerClient = 20
@@ -39,7 +41,8 @@ struct LoadGenerator: Sendable {
                 let client = clients[number / Self.buyersPerClient]
                 group.addTask {
                     let outcome = await Buyer(
-                        number: number, buyerCount: buyers, shops: shops, timeout: TimeAmount(timeout), client: client
+                        number: number, buyerCount: buyers, shops: shops, timeout: TimeAmount(timeout), client: client,
+                        onRejection: onRejection
                     ).buy()
                     onOutcome(outcome)
                     return outcome
@@ -60,9 +63,12 @@ private struct Buyer {
     var shops: [String]
     var timeout: TimeAmount
     var client: HTTPClient
+    var onRejection: @Sendable () -> Void
 
     private static let retriesPerSecond = 200.0
 
+    /// A random delay in seconds, which spreads out the retries of all buyers.
+    private var jitter: Double { .random(in: 0...1) * Double(buyerCount) / Self.retriesPerSecond }
     private var changesItsMind: Bool { number % LoadGenerator.oneIn.changesItsMind == 0 }
     private var clicksTwice: Bool { number % LoadGenerator.oneIn.clicksTwice == 1 }
 
@@ -84,8 +90,7 @@ private struct Buyer {
             // A reservation may still expire. All waiting buyers receive the same expiry time, so add jitter to spread
             // out their retries.
             case .allReserved:
-                let spread = Double.random(in: 0...1) * Double(buyerCount) / Self.retriesPerSecond
-                try? await Task.sleep(for: .seconds((receipt?.seconds ?? 0) + spread))
+                try? await Task.sleep(for: .seconds((receipt?.seconds ?? 0) + jitter))
             case nil: return .unanswered
             }
         }
@@ -105,14 +110,17 @@ private struct Buyer {
             var request = HTTPClientRequest(url: shops[shop] + path)
             request.method = .POST
             if let body, let data = try? JSONEncoder().encode(body) { request.body = .bytes(data) }
-            if let response = try? await client.execute(request, timeout: timeout),
-                ![.serviceUnavailable, .tooManyRequests].contains(response.status),
+            let response = try? await client.execute(request, timeout: timeout)
+            if let response, ![.serviceUnavailable, .tooManyRequests].contains(response.status),
                 let bytes = try? await response.body.collect(upTo: 10_000)
             {
                 return try? JSONDecoder().decode(Receipt.self, from: Data(bytes.readableBytesView))
             }
             shop = (shop + 1) % shops.count
-            try? await Task.sleep(for: .milliseconds(100))
+            let isRejected = response?.status == .tooManyRequests
+            if isRejected { onRejection() }
+            // Immediate retries would only add to an overload.
+            try? await Task.sleep(for: .seconds(isRejected ? 1 + jitter : 0.1))
         }
         return nil
     }

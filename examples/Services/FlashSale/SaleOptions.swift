@@ -11,6 +11,8 @@ struct Sale: Codable, Sendable {
     var check: Double
     /// The seconds for which an item stays reserved for a buyer who has not yet paid.
     var reservation: Double
+    /// How many orders can wait for locks in one instance.
+    var waitingLimit: Int
 
     /// How long a buyer waits for a shelf's lock. This allows time for 100 other buyers to be checked.
     var lockTimeout: Duration { .seconds(30 + 100 * check) }
@@ -40,6 +42,9 @@ struct SaleOptions: ParsableArguments, Sendable {
     @Option(help: "How long an item stays reserved for a buyer who has not paid, in seconds.")
     var reservation = 5.0
 
+    @Option(help: "How many orders can wait for locks in one instance. Further ones get the status 429.")
+    var waitingLimit = 200
+
     @Flag(help: "Sell without the lock, to show why it is needed.")
     var withoutLock = false
 
@@ -55,6 +60,7 @@ struct SaleOptions: ParsableArguments, Sendable {
         try require((1...64).contains(shelves), "--shelves \(shelves): must be between 1 and 64")
         try require(
             (0...65535 - instances).contains(port), "--port \(port): must be between 0 and \(65535 - instances)")
+        try require(waitingLimit >= 1, "--waiting-limit \(waitingLimit): must be at least 1")
         try require((0...60).contains(check), "--check \(check): must be between 0 and 60 seconds")
         try require(
             (0.1...86_400).contains(reservation), "--reservation \(reservation): must be between 0.1 and 86400 seconds")
@@ -63,6 +69,6 @@ struct SaleOptions: ParsableArguments, Sendable {
     func sale(at environment: ExampleEnvironment) -> Sale {
         Sale(
             environment: environment, pieces: pieces, shelves: shelves, usesLock: !withoutLock, check: check,
-            reservation: reservation)
+            reservation: reservation, waitingLimit: waitingLimit)
     }
 }

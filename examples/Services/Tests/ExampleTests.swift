@@ -13,6 +13,16 @@ import Testing
         #expect(sale.events.filter { $0["event"] as? String == "mishap" }.count == 3)
     }
 
+    @Test func flashSaleRejectsSurplusOrdersAndStillSellsOut() async throws {
+        let sale = try await Example("flash-sale").run(
+            "load", "--buyers", "40", "--pieces", "8", "--port", "0", "--no-faults", "--instances", "1", "--shelves",
+            "1",
+            "--check", "0.25", "--waiting-limit", "4")
+        #expect(sale.status == .exited(0))
+        #expect(sale.number("sold") == 8)
+        #expect(sale.number("tooManyRequests") ?? 0 > 0)
+    }
+
     @Test func flashSaleOversellsWithoutLock() async throws {
         let sale = try await Example("flash-sale").run(
             "load", "--buyers", "400", "--pieces", "100", "--port", "0", "--without-lock", "--no-faults")

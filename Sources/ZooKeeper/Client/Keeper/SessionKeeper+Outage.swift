@@ -137,6 +137,7 @@ extension SessionKeeper {
     /// The error that has kept the client's requests from being executed, if its code says more than a timeout does.
     var obstacle: ZooKeeperError? {
         if let code = currentSession?.recentBusyCode { return ZooKeeperError(code, operation: "", detail: code.advice) }
+        guard broadcast.state != .connected else { return nil }
         return (core.withLock(\.openError) ?? descriptorShortage).flatMap { $0.code == .tooManySessions ? $0 : nil }
     }
 }

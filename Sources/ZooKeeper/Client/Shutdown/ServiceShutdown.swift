@@ -21,21 +21,11 @@ package enum ServiceShutdown {
         _ operation: () async -> Void,
         onShutdown handler: @escaping @Sendable () -> Void
     ) async {
-        await observeDirectly(
-            isolation: isolation, onShutdown: { TimerThread.shared.schedule(at: .now, handler) }, operation)
-    }
-
-    /// Like ``observe(isolation:_:onShutdown:)``, but allocates no closure of its own.
-    ///
-    /// - Parameter schedule: Must only pass work to the timer thread, because the service group holds its own mutex
-    ///   during this call.
-    package static func observeDirectly(
-        isolation: isolated (any Actor)? = #isolation,
-        onShutdown schedule: @escaping @Sendable () -> Void,
-        _ operation: () async -> Void
-    ) async {
         #if ServiceLifecycleSupport
-        await withGracefulShutdownHandler(isolation: isolation, operation: operation, onGracefulShutdown: schedule)
+        // The service group holds its own mutex while it calls this closure.
+        await withGracefulShutdownHandler(isolation: isolation, operation: operation) {
+            TimerThread.shared.schedule(at: .now, handler)
+        }
         #else
         await operation()
         #endif

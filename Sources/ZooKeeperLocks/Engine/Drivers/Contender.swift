@@ -2,7 +2,7 @@ import Locking
 import Logging
 import ZooKeeper
 
-/// One attempt to acquire a lock. It covers the wait and, if the lock is granted, the lease.
+/// One attempt to acquire a lock. It covers the wait in the queue and, if the lock is granted, the lease.
 ///
 /// A ``ContenderDriver`` moves the contender through one or more queues and reports the outcome. The contender and its
 /// driver retain each other until the contender has left every queue, even if there are no other references to them.
@@ -48,11 +48,6 @@ final class Contender: Sendable {
     }
 
     struct State: Sendable {
-        /// The task waiting for the outcome. A bare continuation saves memory, as ten thousand tasks may be waiting.
-        var waiter: UnsafeContinuation<Void, Never>?
-        /// Ends the wait when the timeout expires.
-        var timer: TimerThread.ID?
-        var timeout: AdmissionDemand.Timeout?
         // At most one of these is set. Reading any part of an `Outcome` would copy all of it.
         var grant: Grant?
         var exitInfo: ExitInfo?
@@ -78,21 +73,13 @@ final class Contender: Sendable {
 
     let lockQueue: LockQueue
     let driver: any ContenderDriver
-    private let onlyIfAvailable: Bool
-    /// Whether the contender keeps waiting during a graceful shutdown.
-    private let outlastsDraining: Bool
+    let ticket: LockTicket
     /// Set for a contender that the tasks of a process share.
     private let onReport: (@Sendable (Report) -> Void)?
     let state = Locked(State())
 
-    init(
-        _ lockQueue: LockQueue, driver: any ContenderDriver, onlyIfAvailable: Bool, outlastsDraining: Bool = false,
-        onReport: (@Sendable (Report) -> Void)? = nil
-    ) {
-        self.lockQueue = lockQueue
-        self.driver = driver
-        self.onlyIfAvailable = onlyIfAvailable
-        self.outlastsDraining = outlastsDraining
+    init(_ ticket: LockTicket, driver: any ContenderDriver, onReport: (@Sendable (Report) -> Void)? = nil) {
+        (self.ticket, lockQueue, self.driver) = (ticket, ticket.lockQueue, driver)
         self.onReport = onReport
         driver.attach(self)
     }
@@ -108,37 +95,6 @@ final class Contender: Sendable {
 
     // MARK: Wait
 
-    /// Enters the queue, and resumes `waiter` when there is an outcome.
-    ///
-    /// - Parameter timeout: The maximum time to wait. With zero, the lock is acquired only if it is free, and
-    ///   ``Behavior/responseLimit`` limits the wait for the servers.
-    @inline(never) func wait(_ waiter: UnsafeContinuation<Void, Never>, within timeout: Duration?) {
-        let limit = timeout == .zero ? client.behavior.responseLimit : timeout
-        let hasOutcome = state.withLock { state in
-            guard !state.hasOutcome else { return true }
-            state.waiter = waiter
-            return false
-        }
-        if hasOutcome {
-            waiter.resume()
-        } else if let limit {
-            limit == .zero ? abandonWait(.timedOut) : scheduleTimeout(after: limit)
-        }
-        // Enter even if the wait has already been abandoned, so that the machine reaches its final state.
-        driver.enterQueue()
-    }
-
-    private func scheduleTimeout(after limit: Duration) {
-        let end = ContinuousClock.now + limit.bounded
-        // The end of the wait cancels the timer. A weak reference would slow down all reference counting of `self`.
-        let timer = TimerThread.shared.schedule(at: end) { [self] in abandonWait(.timedOut) }
-        let hasOutcome = state.withLock { state in
-            (state.timer, state.timeout) = (timer, (limit.bounded, Uptime(end)))
-            return state.hasOutcome
-        }
-        if hasOutcome { TimerThread.shared.cancel(timer) }
-    }
-
     func abandonWait(_ reason: QueueMachine.ExitReason) {
         driver.abandonWait(reason)
         guard !driver.isEnded else { return }
@@ -147,27 +103,24 @@ final class Contender: Sendable {
 
     /// Ends the wait or the lease, depending on the stage of the client's shutdown.
     func handleClientShutdown(_ stage: ShutdownStage) {
-        if stage == .closing || !outlastsDraining { abandonWait(.shuttingDown) }
+        if ticket.plan.ends(at: stage) { abandonWait(.shuttingDown) }
         onReport?(.clientShuttingDown)
         if stage == .closing { driver.endLease(.clientClosed) }
     }
 
     /// Records the outcome of the wait. Later outcomes are ignored.
     ///
-    /// - Returns: The task that is waiting for the outcome. The driver resumes it once the machine is idle.
-    func finishWait(_ outcome: Outcome) -> UnsafeContinuation<Void, Never>? {
-        let (isFirst, waiter, timer) = state.withLock {
-            state -> (Bool, UnsafeContinuation<Void, Never>?, TimerThread.ID?) in
-            guard !state.hasOutcome else { return (false, nil, nil) }
+    /// - Returns: Whether a task is waiting for this outcome. The driver resumes it once the machine is idle.
+    func finishWait(_ outcome: Outcome) -> Bool {
+        let isFirst = state.withLock { state in
+            guard !state.hasOutcome else { return false }
             switch outcome {
             case .granted(let grant): state.grant = grant
             case .exited(let exitInfo): state.exitInfo = exitInfo
             }
-            defer { (state.waiter, state.timer) = (nil, nil) }
-            return (true, state.waiter, state.timer)
+            return true
         }
-        guard isFirst else { return nil }
-        if let timer { TimerThread.shared.cancel(timer) }
+        guard isFirst else { return false }
         if let onReport {
             onReport(.waitFinished(outcome))
         } else if case .granted = outcome, let limit = configuration.maximumHold {
@@ -175,7 +128,7 @@ final class Contender: Sendable {
             // stuck.
             limitHold(to: limit)
         }
-        return waiter
+        return onReport == nil
     }
 
     // MARK: Outcome
@@ -193,50 +146,17 @@ final class Contender: Sendable {
     ///
     /// - Parameter delay: What delayed the caller before this contender was created.
     @inline(never) func error(after delay: AdmissionDelay? = nil) async -> LockError {
-        var ahead: QueueView.Ahead?
-        let error = error(behind: &ahead, after: delay)
-        guard let ahead, case .timedOut(let path, _, _) = error else { return error }
-        return .timedOut(path, ahead: ahead.count, holder: await fetchHolder(ahead, in: path))
-    }
-
-    /// This is not async, because its large frame would cost each call that times out an allocation.
-    ///
-    /// - Parameter ahead: Set if the error should name the holder.
-    @inline(never) private func error(behind ahead: inout QueueView.Ahead?, after delay: AdmissionDelay?) -> LockError {
         guard let exitInfo else { return .cancelled(path) }
-        let path = exitInfo.path
-        switch exitInfo.reason {
-        case .cancelled:
-            return .cancelled(path)
-        case .failed(var failure, let operation):
-            // The end of a session reaches the machine as a bare code.
-            if failure.detail.isEmpty { failure.detail = client.rejectionDetail(for: failure.code) ?? "" }
-            return .session(failure.error(operation: operation, path: path))
-        case .permitCountMismatch(let found):
-            return .permitsDisagree(path, expected: lockQueue.policy.permits ?? 0, found: found)
-        case .stripeLayoutMismatch(let expected, let found):
-            return .stripesDisagree(path, expected: expected, found: found)
-        case .unsatisfiable(let reason):
-            return lockQueue.error(reason)
-        case .timedOut where onlyIfAvailable:
-            return Timeout(path: path, delay: exitInfo.admissionDelay).noResponseError(of: client)
-        case .timedOut:
-            ahead = exitInfo.ahead
-            return Timeout(
-                path: path, ahead: ahead?.count, wasBlocked: driver.wasBlocked(at: ahead),
-                delay: delay ?? exitInfo.admissionDelay
-            ).error(of: client)
-        case .unavailable, .released:
-            return .timedOut(path, ahead: exitInfo.ahead?.count ?? 1, holder: nil)
+        let error = ticket.error(
+            for: exitInfo.reason, at: exitInfo.path, ahead: exitInfo.ahead?.count,
+            wasBlocked: driver.wasBlocked(at: exitInfo.ahead), delay: delay ?? exitInfo.admissionDelay)
+        guard exitInfo.reason == .timedOut, let ahead = exitInfo.ahead, case .timedOut(let path, _, _) = error else {
+            return error
         }
-    }
-
-    /// Returns the contender at the head of the queue. Allows only half a second to read its owner record, because the
-    /// caller's timeout has already expired.
-    func fetchHolder(_ ahead: QueueView.Ahead?, in path: NodePath) async -> Holder? {
-        guard let ahead, ahead.count > 0 else { return nil }
         let head = path.appending(unchecked: ahead.head)
-        return Holder(node: head, owner: await client.data(of: head, within: .milliseconds(500)).flatMap(Owner.init))
+        let holder =
+            ahead.count > 0 ? Holder(node: head, owner: await Timeout.readOwner(of: head, through: client)) : nil
+        return .timedOut(path, ahead: ahead.count, holder: holder)
     }
 
     // MARK: Driver callbacks

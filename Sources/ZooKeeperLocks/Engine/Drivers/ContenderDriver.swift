@@ -10,8 +10,8 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Sets the contender that the driver works for.
     func attach(_ contender: Contender)
 
-    /// Enters the queue in the client's current session, or in the next session if there is no current one.
-    func enterQueue()
+    /// Enters the queue in a session that has admitted the contender.
+    func enterQueue(in session: Session)
 
     /// Leaves the queue, unless the lock is held.
     func abandonWait(_ reason: QueueMachine.ExitReason)
@@ -34,15 +34,6 @@ protocol ContenderDriver: AnyObject, Sendable {
     /// Runs `body` when the machine is idle. If it is busy, `body` runs later on the thread that is processing its
     /// events.
     func whenIdle(_ body: @escaping @Sendable () -> Void)
-
-    /// Gives the contender at least the priority of a call that is nested this deeply.
-    func deepen(to depth: Int)
-
-    /// The room that the contender's znodes take in its session.
-    var reservedBytes: Int { get }
-
-    /// What has delayed the contender in the client, if anything.
-    var admissionDelay: AdmissionDelay? { get }
 
     /// Whether the contender has left every queue.
     var isEnded: Bool { get }

@@ -7,15 +7,32 @@ final class LockQueue: Sendable {
     /// The number of bytes that a lock's path must leave for the name of a contender.
     static let reservedNameLength = 128
 
+    /// The settings that do not depend on the path. The keys of a keyed lock share them, because each call has a queue.
+    private final class Settings: Sendable {
+        let configuration: QueueConfiguration
+        let policy: QueuePolicy
+        let parentData: [UInt8]
+
+        init(_ configuration: QueueConfiguration, _ policy: QueuePolicy, parentData: [UInt8]?) {
+            (self.configuration, self.policy, self.parentData) = (
+                configuration, policy, parentData ?? policy.parentData
+            )
+        }
+    }
+
     let path: NodePath
     /// The hash value of `path`, which each acquire needs several times.
     let pathHash: Int
+    /// The hash value of the parent path, if the queue belongs to a key.
+    let parentHash: Int?
     let client: ZooKeeperClient
-    let configuration: QueueConfiguration
-    let policy: QueuePolicy
-    /// The data that the path is created with.
-    let parentData: [UInt8]
     let metrics: LockMetrics?
+    private let settings: Settings
+
+    @inline(__always) var configuration: QueueConfiguration { settings.configuration }
+    @inline(__always) var policy: QueuePolicy { settings.policy }
+    /// The data that the path is created with.
+    var parentData: [UInt8] { settings.parentData }
 
     /// - Parameters:
     ///   - parentData: The data that the path is created with, or `nil` to use the policy's data.
@@ -30,92 +47,89 @@ final class LockQueue: Sendable {
                 .invalidArgument, operation: operation, path: path,
                 detail: "a \(operation) requires strict fairness: only an exclusive lock supports perProcess")
         }
-        (self.path, pathHash) = (path, path.hashValue)
+        (self.path, pathHash, parentHash) = (path, path.hashValue, nil)
         self.client = client
-        self.configuration = configuration
-        self.policy = policy
-        self.parentData = parentData ?? policy.parentData
+        settings = Settings(configuration, policy, parentData: parentData)
         metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
     }
 
     /// Creates a copy of `other` with a different policy.
-    init(_ other: LockQueue, policy: QueuePolicy) {
-        (path, pathHash) = (other.path, other.pathHash)
-        client = other.client
-        configuration = other.configuration
-        metrics = other.metrics
-        self.policy = policy
-        parentData = policy.parentData
+    convenience init(_ other: LockQueue, policy: QueuePolicy) {
+        self.init(other, Settings(other.configuration, policy, parentData: nil))
     }
 
     /// Creates the queue of one key from that of its keyed lock, whose settings have been validated for every key.
     init(_ other: LockQueue, keyPath: NodePath) {
-        (path, pathHash, client, configuration) = (keyPath, keyPath.hashValue, other.client, other.configuration)
-        (policy, parentData) = (other.policy, other.parentData)
-        metrics = LockMetrics.of(configuration.recipe, named: configuration.metricsName, at: path, client)
+        (path, pathHash, parentHash) = (keyPath, keyPath.hashValue, other.pathHash)
+        (client, settings) = (other.client, other.settings)
+        metrics = LockMetrics.of(other.configuration.recipe, named: other.configuration.metricsName, at: path, client)
     }
 
-    private init(_ other: LockQueue, label: String) {
-        var configuration = other.configuration
-        configuration.label = label
-        (path, pathHash, client, self.configuration) = (other.path, other.pathHash, other.client, configuration)
-        (policy, parentData, metrics) = (other.policy, other.parentData, other.metrics)
+    private init(_ other: LockQueue, _ settings: Settings) {
+        (path, pathHash, parentHash) = (other.path, other.pathHash, other.parentHash)
+        (client, metrics, self.settings) = (other.client, other.metrics, settings)
     }
 
     /// Returns the queue to use for a call in the current task; see ``Owner/withLabel(_:isolation:_:)``.
-    @inline(never) func withScopedLabel() throws(LockError) -> LockQueue {
+    private func withScopedLabel() throws(LockError) -> LockQueue {
         guard let label = Owner.scopedLabel, !configuration.recipe.isLongRunning else { return self }
         if let error = Owner.labelError(label, operation: "acquire", path: path) { throw .session(error) }
-        return LockQueue(self, label: label)
+        var configuration = configuration
+        configuration.label = label
+        return LockQueue(self, Settings(configuration, policy, parentData: parentData))
     }
 
     /// See ``DistributedLock/acquire(timeout:onPosition:file:line:)``.
+    ///
+    /// Each waiting call keeps this async frame and those of its callers. Work with large values therefore belongs in
+    /// synchronous functions that are not inlined.
     func acquire(
-        timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?, file: String, line: Int
+        _ queues: LockTicket.Queues? = nil, timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?,
+        file: String, line: Int
     ) async throws(LockError) -> Lease {
+        let ticket = try startWait(queues, timeout: timeout, onPosition: onPosition)
+        let outcome = await ticket.outcome(endsWithService: ticket.plan.endsWithService)
+        if let lease = endWait(of: ticket, outcome, file: file, line: line) { return lease }
+        switch outcome {
+        case .entered(let contender): throw report(await contender.error(), of: ticket)
+        case .neverEntered(let reason, let delay):
+            throw report(ticket.error(for: reason, at: path, delay: delay), of: ticket)
+        }
+    }
+
+    @inline(never) private func startWait(
+        _ queues: LockTicket.Queues?, timeout: Duration?, onPosition: (@Sendable (QueuePosition) -> Void)?
+    ) throws(LockError) -> LockTicket {
         let queue = try withScopedLabel()
-        let plan = try WaitPlan(self, timeout: timeout)
-        return try await wait(for: queue.contender(plan, onPosition: onPosition), plan, file: file, line: line)
+        var plan = try WaitPlan(self, paths: queues?.paths, timeout: timeout)
+        let observed = ObservedWait.start(self)
+        do {
+            try plan.begin(in: self, paths: queues?.paths)
+        } catch {
+            plan.end()
+            observed?.ended(with: error, timeout: timeout)
+            throw error
+        }
+        let ticket = LockTicket(queue, queues: queues, plan, observed: observed, onPosition: onPosition)
+        ticket.start()
+        return ticket
     }
 
-    /// Enters `contender` into its queues and waits for the lease.
-    func wait(for contender: Contender, _ plan: WaitPlan, file: String, line: Int) async throws(LockError) -> Lease {
-        let wait = ObservedWait(self)
-        // A closure that captures only one reference, which is not optional, needs no allocation.
-        var onShutdown: @Sendable () -> Void = {}
-        if plan.endsWithService {
-            onShutdown = { TimerThread.shared.schedule(at: .now) { contender.abandonWait(.shuttingDown) } }
+    @inline(never) private func endWait(
+        of ticket: LockTicket, _ outcome: LockTicket.Outcome, file: String, line: Int
+    ) -> Lease? {
+        ticket.plan.end()
+        guard case .entered(let contender) = outcome, let lease = contender.lease(file: file, line: line) else {
+            return nil
         }
-        let enclosingLoss = plan.enclosingLoss
-        enclosingLoss?.observe { contender.driver.cleanupTimedOut() }
-        plan.exemptionExpiry?.observe { contender.abandonWait(.shuttingDown) }
-        await ServiceShutdown.observeDirectly(onShutdown: onShutdown) {
-            await withTaskCancellationHandler {
-                await withUnsafeContinuation { contender.wait($0, within: plan.timeout) }
-            } onCancel: {
-                contender.abandonWait(.cancelled)
-                enclosingLoss?.notifyAgain()
-            }
-        }
-        plan.end()
-        if let lease = contender.lease(file: file, line: line) {
-            wait.ended(with: lease, isHandover: contender.driver.hasWaited)
-            return lease
-        }
-        let error = plan.explaining(await contender.error())
-        wait.ended(with: error, timeout: plan.timeout)
-        throw error
+        ticket.observed?.ended(with: lease, isHandover: contender.driver.hasWaited)
+        return lease
     }
 
-    /// Creates the contender for ``acquire(timeout:onPosition:file:line:)``. This is a separate function so that its
-    /// variables do not occupy that method's async frame for the whole wait.
-    @inline(never) private func contender(
-        _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?
-    ) -> Contender {
-        let onlyIfAvailable = plan.timeout == .zero
-        let driver = QueueDriver(
-            self, onlyIfAvailable: onlyIfAvailable, nested: plan.nested, caller: plan.caller, onPosition: onPosition)
-        return Contender(self, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
+    @inline(never) private func report(_ error: LockError, of ticket: LockTicket) -> LockError {
+        let error = ticket.plan.explaining(error)
+        ticket.observed?.ended(with: error, timeout: ticket.plan.timeout)
+        return error
     }
 
     func validate(timeout: Duration?) throws(LockError) {

@@ -6,20 +6,29 @@ import ZooKeeper
 extension MachineDriver {
     /// Reports the outcome of the wait to the contender.
     func finishWait(_ outcome: Contender.Outcome) {
-        let waiter = withCore(\.contender)?.finishWait(outcome)
-        let reservation = withCore { core in
+        let hasWaitingTask = withCore(\.contender)?.finishWait(outcome) == true
+        let isEnded = withCore { core in
             core.hasFinishedWait = true
-            core.taskToResume = waiter ?? core.taskToResume
-            return core.machine.isEnded ? nil : core.reservation
+            if hasWaitingTask { core.contenderToResume = core.contender }
+            return core.machine.isEnded
         }
-        reservation?.advance(to: .settled)
+        if !isEnded { ticket.reservation?.advance(to: .settled) }
+    }
+
+    /// Reports the contender's position, and lets the next call enter if this one has to wait in the queue.
+    func notifyPosition(_ own: QueueMachine.OwnNode, _ view: QueueView, in path: NodePath) {
+        ticket.onPosition?(
+            QueuePosition(
+                node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
+                ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) }))
+        if view.grantCondition != .now { ticket.reservation?.advance(to: .waiting) }
     }
 
     func reportExit(_ reason: QueueMachine.ExitReason, _ ahead: QueueView.Ahead?, _ path: NodePath) {
         // If the machine has ended, `end()` follows. It resumes the release once the keys have been handed to a cleanup.
         let (contender, hasFinishedWait) = withCore { ($0.machine.isEnded ? nil : $0.contender, $0.hasFinishedWait) }
         if !hasFinishedWait {
-            let delay = reason == .timedOut ? admissionDelay : nil
+            let delay = reason == .timedOut ? ticket.reservation?.delay : nil
             finishWait(.exited(.init(reason: reason, ahead: ahead, path: path, admissionDelay: delay)))
         }
         contender?.resumeReleaseWaiters()
@@ -49,12 +58,6 @@ extension MachineDriver {
             guard let work = core.entry?.services.deferredWork else { return }
             core.deferredWork.add(work.schedule(afterIntervals: count, body))
         }
-    }
-
-    func position(_ own: QueueMachine.OwnNode, _ view: QueueView, in path: NodePath) -> QueuePosition {
-        QueuePosition(
-            node: path.appending(unchecked: own.name), fencingToken: FencingToken(rawValue: own.czxid),
-            ahead: view.ahead, predecessor: view.predecessor.map { path.appending(unchecked: $0.string) })
     }
 
     /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all.

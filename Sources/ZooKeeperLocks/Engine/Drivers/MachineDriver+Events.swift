@@ -26,7 +26,7 @@ extension MachineDriver {
             change = handle(event, entry, &core, into: &actions)
             return true
         }
-        var taskToResume: UnsafeContinuation<Void, Never>?
+        var contenderToResume: Contender?
         var idleHandlers: [@Sendable () -> Void] = []
         while hasWork {
             execute(&actions, change, of: currentEntry)
@@ -37,7 +37,7 @@ extension MachineDriver {
                     // Free the buffers, which would waste memory in each of thousands of waiting contenders.
                     core.inbox = []
                     if !core.hasFinishedWait, core.machine.hasWaited { core.machine.actions = [] }
-                    swap(&taskToResume, &core.taskToResume)
+                    swap(&contenderToResume, &core.contenderToResume)
                     swap(&idleHandlers, &core.idleHandlers)
                     return false
                 }
@@ -47,7 +47,7 @@ extension MachineDriver {
                 return true
             }
         }
-        taskToResume?.resume()
+        if let contenderToResume { ticket.finish(.entered(contenderToResume)) }
         for body in idleHandlers { body() }
     }
 

@@ -45,7 +45,9 @@ extension MachineDriver {
     /// second, because even an empty body then waits a long time for a thread.
     func watch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, in queue: Int, _ entry: Entry) {
         guard defersWatch(on: name) else { return setWatch(on: name, queueRequest, in: queue, entry) }
-        scheduleDeferred(afterIntervals: entry.services.admission.hasLargeBacklog.load(ordering: .relaxed) ? 40 : 1) {
+        let isOverloaded =
+            entry.services.admission.hasLargeBacklog.load(ordering: .relaxed) || WaitingPlace.areScarce(on: client)
+        scheduleDeferred(afterIntervals: isOverloaded ? 40 : 1) {
             if entry.driver.defersWatch(on: name) { entry.driver.setWatch(on: name, .watch(name), in: queue, entry) }
         }
     }

@@ -5,17 +5,17 @@ import ZooKeeper
 /// Events are handled one at a time, on the thread that delivers them: a task's thread, the event loop or the timer
 /// thread. If the machine is busy, the thread queues its event and returns. As a result, there is no thread switch
 /// between a response and the next request, and actions are performed in the order in which the machine returned them.
-protocol MachineDriver: ContenderDriver, AdmissionWaiter {
+protocol MachineDriver: ContenderDriver {
     associatedtype Machine: ContenderMachine
     /// The driver's own state, which the machine does not see.
     associatedtype DriverState: Sendable
     typealias Entry = SessionEntry<Self>
 
+    var ticket: LockTicket { get }
     var lockQueue: LockQueue { get }
 
     /// The number of queues.
     var queueCount: Int { get }
-    var onlyIfAvailable: Bool { get }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<Self>) -> R) -> R
 
@@ -59,17 +59,10 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// machine.
     var bufferedEvents: [Session.Event]?
     var observer: Session.ObserverID?
-    /// What the calling task holds, which determines the contender's priority for admission.
-    var caller: AdmissionDemand.Caller
-    /// Whether a contender that found no room has made its session check the count.
-    var hasAudited = false
-    var reservation: Reservation?
     /// Notifies successors in the same session, once the delete request of the release has been submitted.
     var handoffs: [@Sendable () -> Void] = []
     /// The keys of a keyed lock that the contender has registered, and the entry in whose session it did so.
     var keys: (entry: SessionEntry<Driver>, ids: InlineBag<KeyTable.KeyID>)?
-    /// The contender's registration for the next session, if the client had no session.
-    var sessionWait: ZooKeeperClient.SessionWait?
     /// All znode watches requested in this session. They are all kept until the contender ends, because a later watch
     /// on the same znode may not be set yet.
     var watches = InlineBag<WatchID>()
@@ -83,12 +76,12 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasFinishedWait = false
     var inbox: [(event: Driver.Machine.Event, entry: SessionEntry<Driver>?)] = []
-    /// The task to resume when the machine becomes idle.
-    var taskToResume: UnsafeContinuation<Void, Never>?
+    /// Set if the task of this contender is to be resumed when the machine becomes idle.
+    var contenderToResume: Contender?
     var idleHandlers: [@Sendable () -> Void] = []
 
-    init(_ machine: consuming Driver.Machine, _ driverState: Driver.DriverState, caller: AdmissionDemand.Caller) {
+    init(_ machine: consuming Driver.Machine, _ driverState: Driver.DriverState) {
         self.machine = machine
-        (self.driverState, self.caller) = (driverState, caller)
+        self.driverState = driverState
     }
 }

@@ -85,10 +85,10 @@ extension MultiLockDriver {
     private func create(_ uuid: String, _ entry: Entry) {
         let queueRequest = MultiLockMachine.MultiQueueRequest.create(uuid: uuid)
         var contents = nodeContents
-        contents.record = Owner.record(configuration, holding: nested?.holding)
+        contents.record = Owner.record(configuration, holding: ticket.plan.nested?.holding)
         var request = queueRequest.request(on: paths, lockQueue.policy, contents)
         // Every znode gets a copy of the record. Omit the list of held locks if it makes the transaction too large.
-        if nested != nil, !entry.session.accepts(request) {
+        if ticket.plan.nested != nil, !entry.session.accepts(request) {
             contents.record = Owner.record(configuration)
             request = queueRequest.request(on: paths, lockQueue.policy, contents)
         }

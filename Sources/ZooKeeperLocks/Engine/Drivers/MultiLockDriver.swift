@@ -17,27 +17,16 @@ final class MultiLockDriver: MachineDriver {
 
     let lockQueue: LockQueue
     let paths: [NodePath]
-    let onlyIfAvailable: Bool
+    let ticket: LockTicket
     let stripes: (path: NodePath, layout: StripeLayout)?
-    /// Set if the contender's task holds other locks.
-    let nested: NestedWait?
-    private let onPosition: (@Sendable (QueuePosition) -> Void)?
     private let core: Locked<DriverCore<MultiLockDriver>>
 
-    init(
-        _ lockQueue: LockQueue, _ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?,
-        onlyIfAvailable: Bool, nested: NestedWait? = nil, caller: AdmissionDemand.Caller,
-        onPosition: (@Sendable (QueuePosition) -> Void)?
-    ) {
-        self.lockQueue = lockQueue
-        self.paths = paths
-        self.onlyIfAvailable = onlyIfAvailable
-        self.stripes = stripes
-        self.nested = nested
-        self.onPosition = onPosition
+    init(_ ticket: LockTicket, _ queues: LockTicket.Queues) {
+        (self.ticket, lockQueue, paths, stripes) = (ticket, ticket.lockQueue, queues.paths, queues.stripes)
         let machine = MultiLockMachine(
-            count: paths.count, onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, layout: stripes?.layout)
-        core = Locked(DriverCore(machine, DriverState(), caller: caller))
+            count: paths.count, onlyIfAvailable: ticket.plan.onlyIfAvailable, policy: lockQueue.policy,
+            layout: stripes?.layout)
+        core = Locked(DriverCore(machine, DriverState()))
     }
 
     var queueCount: Int { paths.count }
@@ -123,7 +112,7 @@ final class MultiLockDriver: MachineDriver {
         case .reportExit(let reason, let queue, let ahead): reportExit(reason, ahead, paths[queue ?? 0])
         case .awaitSession:
             unpinPaths()
-            enterQueue()
+            ticket.requestAdmission()
         case .abandonCreate(let prefix): abandonCreate(prefix, entry)
         case .reportOrphan(let node, let failure): reportOrphan(node.name, in: paths[node.queue], failure, entry)
         case .end:
@@ -133,9 +122,7 @@ final class MultiLockDriver: MachineDriver {
         case .inQueue(let queue, .pause(let length, let step)):
             pause(length, of: entry, .inQueue(queue, .paused(step: step)))
         case .inQueue(_, .yield(let own)): prepareHandoff(of: own, entry)
-        case .inQueue(let queue, .notifyPosition(let own, let view)):
-            onPosition?(position(own, view, in: paths[queue]))
-            settleIfWaiting(view)
+        case .inQueue(let queue, .notifyPosition(let own, let view)): notifyPosition(own, view, in: paths[queue])
         case .create, .list, .readLayout, .createParents, .readCzxid, .flush, .verify, .removeAll, .remove, .inQueue:
             if let entry { send(action, entry) }
         }

@@ -53,7 +53,7 @@ extension QueueDriver {
     private func create(_ prefix: String, _ entry: Entry) {
         let record = Owner.record(
             label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: takesTurns,
-            holding: nested?.holding)
+            holding: ticket.plan.nested?.holding)
         let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }

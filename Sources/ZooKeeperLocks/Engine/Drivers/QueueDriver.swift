@@ -22,27 +22,17 @@ final class QueueDriver: MachineDriver {
     }
 
     let lockQueue: LockQueue
-    let onlyIfAvailable: Bool
+    let ticket: LockTicket
     /// Whether the tasks of the process share the contender.
     let takesTurns: Bool
-    /// Set if the contender's task holds other locks.
-    let nested: NestedWait?
-    private let onPosition: (@Sendable (QueuePosition) -> Void)?
     private let core: Locked<DriverCore<QueueDriver>>
 
-    init(
-        _ lockQueue: LockQueue, onlyIfAvailable: Bool, takesTurns: Bool = false, nested: NestedWait? = nil,
-        caller: AdmissionDemand.Caller, onPosition: (@Sendable (QueuePosition) -> Void)?
-    ) {
-        self.lockQueue = lockQueue
-        self.onlyIfAvailable = onlyIfAvailable
-        self.takesTurns = takesTurns
-        self.nested = nested
-        self.onPosition = onPosition
+    init(_ ticket: LockTicket, takesTurns: Bool = false) {
+        (self.ticket, lockQueue, self.takesTurns) = (ticket, ticket.lockQueue, takesTurns)
         var machine = QueueMachine(
-            onlyIfAvailable: onlyIfAvailable, policy: lockQueue.policy, injectedBugs: .ofCurrentTask)
-        machine.reportsUncontendedPosition = onPosition != nil
-        core = Locked(DriverCore(consume machine, DriverState(), caller: caller))
+            onlyIfAvailable: ticket.plan.onlyIfAvailable, policy: lockQueue.policy, injectedBugs: ticket.injectedBugs)
+        machine.reportsUncontendedPosition = ticket.onPosition != nil
+        core = Locked(DriverCore(consume machine, DriverState()))
     }
 
     var path: NodePath { lockQueue.path }
@@ -121,9 +111,7 @@ final class QueueDriver: MachineDriver {
             return
         }
         switch consume action {
-        case .notifyPosition(let own, let view):
-            onPosition?(position(own, view, in: path))
-            settleIfWaiting(view)
+        case .notifyPosition(let own, let view): notifyPosition(own, view, in: path)
         case .grant(let own):
             guard let session = entry?.session else { return }
             finishWait(.granted(.init(own: own, claim: lockQueue.policy.claim, session: session)))
@@ -131,7 +119,7 @@ final class QueueDriver: MachineDriver {
         case .notifyDowngrade(let result): withCore(\.contender)?.completeDowngrade(result)
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
-        case .awaitSession: enterQueue()
+        case .awaitSession: ticket.requestAdmission()
         case .abandonCreate(let prefix): abandonCreate(prefix, entry)
         case .reportOrphan(let name, let failure): reportOrphan(name, in: path, failure, entry)
         case .reportTouchFailure(let name, let failure):

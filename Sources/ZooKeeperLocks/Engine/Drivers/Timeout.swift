@@ -5,7 +5,7 @@ struct Timeout {
     var path: NodePath
     /// The number of contenders ahead in the latest listing of the queue, or `nil` if the call never saw the queue.
     var ahead: Int?
-    var holder: Holder?
+    @Boxed var holder: Holder? = nil
     /// Whether the call found the lock held at some point.
     var wasBlocked = false
     var delay: AdmissionDelay?
@@ -42,6 +42,11 @@ struct Timeout {
             detail: isBacklog ? Self.backlogDetail : client.explaining("no response in time") + Self.outageRemedy)
         if isBacklog { error.diagnosis = .backlog }
         return error
+    }
+
+    /// Reads the record of a holder. Allows only half a second, because the caller's timeout has already expired.
+    static func readOwner(of node: NodePath, through client: ZooKeeperClient) async -> Owner? {
+        await client.data(of: node, within: .milliseconds(500)).flatMap(Owner.init)
     }
 
     static let backlogDetail = "this client has a backlog of lock calls; reduce its load, or add instances"

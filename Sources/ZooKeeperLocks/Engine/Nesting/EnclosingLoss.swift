@@ -7,25 +7,29 @@ import ZooKeeper
 /// confirm a cleanup, which continues in the background.
 final class EnclosingLoss: Sendable {
     private struct State {
+        /// Cleared at the end, so that a lease does not retain those that enclosed its wait.
+        var resources: [any HeldResource]
         var stopWaiting: (@Sendable () -> Void)?
         var handlers: [Int] = []
         var hasOccurred = false
     }
 
-    private let resources: [any HeldResource]
-    private let state = Locked(State())
+    private let state: Locked<State>
 
     /// Returns `nil` if no body awaits the current task.
     ///
     /// - Parameter ignored: A lease whose loss is not reported.
-    init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?) {
-        resources = bodies.compactMap { enclosing -> (any HeldResource)? in
+    convenience init?(in bodies: [RunningBody.Enclosing], ignoring ignored: Lease?) {
+        let resources = bodies.compactMap { enclosing -> (any HeldResource)? in
             guard enclosing.awaitsCurrentTask else { return nil }
             guard let lease = enclosing.body.lease else { return enclosing.body.holder as? any HeldResource }
             return lease === ignored ? nil : lease.holder
         }
         if resources.isEmpty { return nil }
+        self.init(resources)
     }
+
+    private init(_ resources: [any HeldResource]) { state = Locked(State(resources: resources)) }
 
     /// Returns the object for a call from the current task. It allocates nothing for a call outside a body.
     @inline(never) static func ofCurrentTask(ignoring ignored: Lease? = nil) -> EnclosingLoss? {
@@ -37,7 +41,7 @@ final class EnclosingLoss: Sendable {
     @discardableResult
     func observe(_ stopWaiting: @escaping @Sendable () -> Void) -> EnclosingLoss {
         state.withLock { $0.stopWaiting = stopWaiting }
-        let handlers = resources.map { resource in
+        let handlers = state.withLock { $0.resources }.map { resource in
             resource.onLoss { [self] _ in
                 state.withLock { $0.hasOccurred = true }
                 notifyAgain()
@@ -52,7 +56,9 @@ final class EnclosingLoss: Sendable {
 
     func end() {
         // The closure is released outside the lock, since a deinitializer may run.
-        let (handlers, _) = state.withLock { ($0.handlers, $0.stopWaiting.take()) }
+        let (resources, handlers, _) = state.withLock {
+            (exchange(&$0.resources, with: []), $0.handlers, $0.stopWaiting.take())
+        }
         for (resource, handler) in zip(resources, handlers) { resource.removeLossHandler(handler) }
     }
 }

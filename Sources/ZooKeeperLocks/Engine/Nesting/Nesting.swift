@@ -13,7 +13,7 @@ struct Nesting {
     /// The leases that have not been released, innermost last. A lost lease counts, since its znode may still exist.
     private var entries: [(lease: Lease, enclosing: RunningBody.Enclosing)] = []
     /// The number of enclosing bodies, including those of batches.
-    private var depth = 0
+    private(set) var depth = 0
 
     init(of client: ZooKeeperClient, in bodies: [RunningBody.Enclosing] = RunningBody.enclosing) {
         for enclosing in bodies where enclosing.body.belongs(to: client) {
@@ -34,7 +34,7 @@ struct Nesting {
             // Another task's body can still release its lock, and the scopes of a reentrant lock share one contender.
             guard enclosing.taskDistance == 0, !counted.contains(ObjectIdentifier(driver)) else { continue }
             counted.append(ObjectIdentifier(driver))
-            caller.heldBytes += driver.reservedBytes
+            caller.heldBytes += lease.contender.ticket.reservation?.bytes ?? 0
         }
         return caller
     }

@@ -43,8 +43,7 @@ final class ReentrantScope: Sendable {
         /// The number of nested scopes that are inside, and the total capacity that they use.
         var inside = 0
         var taken = 0
-        var waiting: [(ticket: Int, share: Int, turn: Promise<Admission>)] = []
-        var nextTicket = 0
+        var waiting: [(share: Int, turn: PlainWait<Admission>)] = []
 
         mutating func admit(_ share: Int) {
             inside += 1
@@ -141,66 +140,45 @@ final class ReentrantScope: Sendable {
     func admit(as claim: Claim, until deadline: ContinuousClock.Instant?) async -> Admission {
         let share = Self.share(of: claim)
         let mayWait = deadline.map { $0 > .now } ?? true
-        let entry = state.withLock { state -> Result<(ticket: Int, turn: Promise<Admission>), ImmediateResult> in
-            if state.lease == nil { return .failure(ImmediateResult(admission: .ended)) }
+        let turn = PlainWait<Admission>()
+        let immediate = state.withLock { state -> Admission? in
+            if state.lease == nil { return .ended }
             guard state.taken + share > capacity || !state.waiting.isEmpty else {
                 state.admit(share)
-                return .failure(ImmediateResult(admission: .admitted))
+                return .admitted
             }
-            guard mayWait else {
-                return .failure(ImmediateResult(admission: .timedOut(ahead: state.waiting.count + state.inside)))
-            }
-            let entry = (ticket: state.nextTicket, turn: Promise<Admission>())
-            state.nextTicket += 1
-            state.waiting.append((entry.ticket, share, entry.turn))
-            return .success(entry)
+            guard mayWait else { return .timedOut(ahead: state.waiting.count + state.inside) }
+            state.waiting.append((share, turn))
+            return nil
         }
-        switch entry {
-        case .failure(let decided): return decided.admission
-        case .success(let entry): return await wait(entry.ticket, entry.turn, until: deadline)
+        if let immediate { return immediate }
+        turn.start(until: deadline.map(Uptime.init)) { [self] reason in
+            withdraw(turn) { reason == .timedOut ? .timedOut(ahead: $0) : .cancelled }
         }
-    }
-
-    private struct ImmediateResult: Error { var admission: Admission }
-
-    private func wait(
-        _ ticket: Int, _ turn: Promise<Admission>, until deadline: ContinuousClock.Instant?
-    ) async -> Admission {
-        let timer = deadline.map { deadline in
-            TimerThread.shared.schedule(at: deadline) { [self] in
-                withdraw(ticket) { .timedOut(ahead: $0) }
-            }
-        }
-        defer { if let timer { TimerThread.shared.cancel(timer) } }
         // Observe the loss directly, because it cancels the body but not the unstructured tasks that the body started.
         let holder = state.withLock { $0.lease }?.holder
-        let handler = holder?.onLoss { [self] reason in withdraw(ticket) { _ in .lost(reason) } }
+        let handler = holder?.onLoss { [self] reason in withdraw(turn) { _ in .lost(reason) } }
         defer { if let handler { holder?.removeLossHandler(handler) } }
         // A released lease is never lost, so nothing else would end the wait if the client closed.
-        let releaseHandler = holder?.onRelease { [self] in withdraw(ticket) { _ in .ended } }
+        let releaseHandler = holder?.onRelease { [self] in withdraw(turn) { _ in .ended } }
         defer { if let releaseHandler { holder?.removeReleaseHandler(releaseHandler) } }
-        return await withTaskCancellationHandler {
-            await turn.value()
-        } onCancel: {
-            withdraw(ticket) { _ in .cancelled }
-        }
+        return await turn.outcome()
     }
 
-    private func withdraw(_ ticket: Int, _ admission: (_ ahead: Int) -> Admission) {
-        let (withdrawn, next) = state.withLock {
-            state -> ((turn: Promise<Admission>, ahead: Int)?, [Promise<Admission>]) in
-            guard let index = state.waiting.firstIndex(where: { $0.ticket == ticket }) else { return (nil, []) }
-            let ahead = index + state.inside
-            return ((state.waiting.remove(at: index).turn, ahead), admitNext(&state))
+    private func withdraw(_ turn: PlainWait<Admission>, _ admission: (_ ahead: Int) -> Admission) {
+        let (ahead, next) = state.withLock { state -> (Int?, [PlainWait<Admission>]) in
+            guard let index = state.waiting.firstIndex(where: { $0.turn === turn }) else { return (nil, []) }
+            state.waiting.remove(at: index)
+            return (index + state.inside, admitNext(&state))
         }
         // If the scope was already admitted, there is nothing to withdraw and it stays inside.
-        if let withdrawn { withdrawn.turn.resolve(admission(withdrawn.ahead)) }
-        for turn in next { turn.resolve(.admitted) }
+        if let ahead { turn.finish(admission(ahead)) }
+        for turn in next { turn.finish(.admitted) }
     }
 
     /// Admits waiting scopes in order for as long as they fit the remaining capacity.
-    private func admitNext(_ state: inout State) -> [Promise<Admission>] {
-        var admitted: [Promise<Admission>] = []
+    private func admitNext(_ state: inout State) -> [PlainWait<Admission>] {
+        var admitted: [PlainWait<Admission>] = []
         while let first = state.waiting.first, state.taken + first.share <= capacity {
             state.admit(first.share)
             admitted.append(state.waiting.removeFirst().turn)
@@ -210,12 +188,12 @@ final class ReentrantScope: Sendable {
 
     /// Records that a nested scope that was admitted with `claim` has ended.
     func leave(_ claim: Claim) {
-        let (next, isDrained) = state.withLock { state -> ([Promise<Admission>], Bool) in
+        let (next, isDrained) = state.withLock { state -> ([PlainWait<Admission>], Bool) in
             state.inside -= 1
             state.taken -= Self.share(of: claim)
             return (admitNext(&state), state.lease == nil && state.inside == 0)
         }
-        for turn in next { turn.resolve(.admitted) }
+        for turn in next { turn.finish(.admitted) }
         if isDrained { self.isDrained.resolve(()) }
     }
 
@@ -232,7 +210,7 @@ final class ReentrantScope: Sendable {
             defer { state.waiting = [] }
             return (state.waiting, state.inside)
         }
-        for entry in waiting { entry.turn.resolve(.ended) }
+        for entry in waiting { entry.turn.finish(.ended) }
         if inside > 0 { await isDrained.value() }
     }
 }

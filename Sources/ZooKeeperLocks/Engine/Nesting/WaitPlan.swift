@@ -7,7 +7,7 @@ struct WaitPlan: Sendable {
         /// The caller's service is shutting down, so the call takes the lock only if it is free.
         case shutdown
         /// A body that awaits the caller holds the lock, which explains a timeout.
-        case ownLease(Nesting.Conflict)
+        case ownLease(ConflictReport)
         /// The body that started the calling task holds the lock. The timer logs a warning if the wait is long.
         case parentBodyLease(TimerThread.ID)
     }
@@ -26,10 +26,21 @@ struct WaitPlan: Sendable {
     private var obstacle: Obstacle?
     /// Set if the caller holds other locks while it waits.
     private(set) var nested: NestedWait?
-    /// Set if a body awaits the call. The wait must then observe it, and stop waiting for its cleanup after a loss.
-    private(set) var enclosingLoss: EnclosingLoss?
-    /// Set if the call's exemption from a shutdown can expire. The wait must then observe it.
-    private(set) var exemptionExpiry: ExemptionExpiry?
+    /// Set if a body awaits the call.
+    private var enclosingLoss: EnclosingLoss?
+    /// Set if the call's exemption from a shutdown can expire.
+    private var exemptionExpiry: ExemptionExpiry?
+    private var place: WaitingPlace?
+    /// When the wait times out. With a timeout of zero, this limits the wait for the servers.
+    private(set) var limit: AdmissionDemand.Timeout?
+
+    var onlyIfAvailable: Bool { timeout == .zero }
+
+    /// Creates the plan of a shared contender, which waits for as long as any of its tasks does, even in a shutdown.
+    init(sharedAtDepth depth: Int, onlyIfAvailable: Bool) {
+        (isForHolder, endsWithService, caller) = (true, false, .init(depth: depth))
+        timeout = onlyIfAvailable ? .zero : nil
+    }
 
     /// - Parameter paths: The paths of a multi-lock request, or `nil` to use the path of `lockQueue`.
     /// - Throws: ``LockError/wouldDeadlock(_:_:)`` if the wait could never end; an error for a negative timeout.
@@ -37,14 +48,18 @@ struct WaitPlan: Sendable {
         try lockQueue.validate(timeout: timeout)
         self.timeout = timeout
         let bodies = RunningBody.enclosing
+        guard !bodies.isEmpty || HeldByEnclosingProcess.isSet || ServiceShutdown.hasBegun else {
+            (caller, isForHolder, endsWithService) = (.init(), false, timeout != .zero)
+            return
+        }
         let held = Nesting(of: lockQueue.client, in: bodies)
-        caller = bodies.isEmpty ? .init() : held.caller(requesting: paths ?? [lockQueue.path])
+        caller = held.caller(requesting: paths ?? [lockQueue.path])
         // An election candidate has no reason to keep waiting, because a shutdown would cancel its leadership anyway.
         let exemption =
-            bodies.isEmpty || lockQueue.configuration.bodyEndsAtShutdown
+            lockQueue.configuration.bodyEndsAtShutdown
             ? .none : ShutdownExemption(for: paths ?? [lockQueue.path], on: lockQueue.client, in: bodies)
         isForHolder = exemption.fromClient
-        if !bodies.isEmpty { enclosingLoss = EnclosingLoss(in: bodies, ignoring: nil) }
+        enclosingLoss = EnclosingLoss(in: bodies, ignoring: nil)
         guard timeout != .zero else {
             endsWithService = false
             return
@@ -56,16 +71,18 @@ struct WaitPlan: Sendable {
             (self.timeout, obstacle) = (.zero, .shutdown)
             return
         }
-        guard !bodies.isEmpty || HeldByEnclosingProcess.isSet, !Task.isCancelled else { return }
+        guard !Task.isCancelled else { return }
         exemptionExpiry = ExemptionExpiry(exemption, on: lockQueue.client)
         let requested = paths ?? [lockQueue.path]
         if timeout != nil {
-            obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map { .ownLease($0) }
+            obstacle = held.awaitingCurrentTask.conflict(with: lockQueue.policy, on: requested).map {
+                .ownLease(ConflictReport($0))
+            }
         } else if let conflict = held.conflict(with: lockQueue.policy, on: requested, includingReaders: true) {
             try Self.checkForSelfDeadlock(lockQueue, paths: paths, holding: held)
             let timer = TimerThread.shared.schedule(at: .now + Self.warningDelay) {
                 guard conflict.lease.isHeld else { return }
-                conflict.warn(
+                ConflictReport(conflict).warn(
                     "a task is waiting for a lock that the body which started it still holds; "
                         + "if that body awaits the task, they are deadlocked")
             }
@@ -78,8 +95,39 @@ struct WaitPlan: Sendable {
             holding: HeldByEnclosingProcess.nodes + Nesting.nodesAwaitingCurrentTask(in: bodies))
     }
 
+    /// Counts the call as waiting, and sets its deadline.
+    ///
+    /// - Throws: An error if the client has too many waiting calls.
+    @inline(never) mutating func begin(in lockQueue: LockQueue, paths: [NodePath]? = nil) throws(LockError) {
+        let client = lockQueue.client
+        place = try .take(
+            for: lockQueue.configuration.recipe, at: lockQueue.path, of: paths, depth: caller.depth, on: client)
+        limit = (onlyIfAvailable ? client.behavior.responseLimit : timeout?.bounded).map { ($0, .now + $0) }
+    }
+
+    /// Starts `wait` with everything that can end it early.
+    ///
+    /// - Parameter skipCleanup: Finishes an interrupted wait before the servers confirm its cleanup.
+    @inline(__always) func start(
+        _ wait: some CallWait, onInterruption handler: @escaping @Sendable (QueueMachine.ExitReason) -> Void,
+        skipCleanup: @escaping @Sendable () -> Void
+    ) {
+        exemptionExpiry?.observe { wait.interrupt(.shuttingDown) }
+        guard let loss = enclosingLoss?.observe(skipCleanup) else {
+            return wait.start(until: limit?.end, onInterruption: handler)
+        }
+        wait.start(until: limit?.end) { reason in
+            handler(reason)
+            loss.notifyAgain()
+        }
+    }
+
+    /// Returns whether this stage of the client's shutdown ends the wait.
+    func ends(at stage: ShutdownStage) -> Bool { stage == .closing || !isForHolder }
+
     /// Must be called when the wait has ended.
-    func end() {
+    @inline(never) func end() {
+        place?.leave()
         nested?.end()
         enclosingLoss?.end()
         exemptionExpiry?.end()
@@ -88,6 +136,7 @@ struct WaitPlan: Sendable {
 
     /// Adds the cause to a timeout error if it was known from the start that the wait could not succeed.
     @inline(never) func explaining(_ error: LockError) -> LockError {
+        guard let obstacle else { return error }
         if case .shutdown = obstacle, case .session(let cause) = error, cause.code == .requestTimedOut {
             return .session(RequestFailure.shuttingDown.error(operation: "acquire", path: cause.path))
         }
@@ -99,7 +148,7 @@ struct WaitPlan: Sendable {
             conflict.warn("a wait timed out because the calling task already holds the lock")
             holder?.lockHeldByCaller = conflict.path
             return .timedOut(path, ahead: ahead, holder: holder)
-        case .parentBodyLease, nil: return error
+        case .parentBodyLease: return error
         }
     }
 
@@ -128,16 +177,24 @@ struct WaitPlan: Sendable {
             }
         return .wouldDeadlock(
             conflict.path,
-            "the calling task already holds \(held) (acquired at \(conflict.origin)) and would wait for itself: \(remedy)"
+            "the calling task already holds \(held) (acquired at \(ConflictReport(conflict).origin)) and would wait for itself: \(remedy)"
         )
     }
 }
 
-extension Nesting.Conflict {
-    fileprivate var origin: String { "\(lease.origin.file):\(lease.origin.line)" }
+/// Describes a conflict without retaining its lease, because the plan lasts as long as the lease that it leads to.
+private struct ConflictReport {
+    let path: NodePath
+    let origin: String
+    private let client: ZooKeeperClient
 
-    fileprivate func warn(_ message: String) {
-        lease.contender.client.configuration.logger.report(
+    init(_ conflict: Nesting.Conflict) {
+        (path, client) = (conflict.path, conflict.lease.client)
+        origin = "\(conflict.lease.origin.file):\(conflict.lease.origin.line)"
+    }
+
+    func warn(_ message: String) {
+        client.configuration.logger.report(
             .warning, "\(message)",
             metadata: ["zookeeper.lock.path": "\(path)", "zookeeper.lock.acquired": "\(origin)"])
     }

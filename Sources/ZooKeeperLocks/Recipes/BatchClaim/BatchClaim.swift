@@ -121,6 +121,8 @@ public struct BatchClaim: Sendable {
     ) async throws(LockError) -> ClaimedBatch {
         let timeout = try client.behavior.claimTimeout(timeout, on: path)
         if let error = validationError(items, count, timeout) { throw .session(error) }
+        let place = try WaitingPlace.take(for: .batchClaim, at: path, on: client, metrics: metrics)
+        defer { place?.leave() }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
         let deadline = ContinuousClock.now + limit
         // Other workers may hold most of the items, so at first reserve room only for the first requests.
@@ -164,7 +166,7 @@ public struct BatchClaim: Sendable {
             }
             return failure
         }
-        if case .failure(let failure) = await admission.wait(until: deadline) { return .failure(explained(failure)) }
+        if case .failure(let failure) = await admission.wait.outcome() { return .failure(explained(failure)) }
         let run = ClaimRun(
             self, items, wanted: count, in: session, by: deadline, ticket: admission.reservation.current?.ticket)
         switch await run.run() {
@@ -206,26 +208,22 @@ public struct BatchClaim: Sendable {
     }
 
     private func session(by deadline: ContinuousClock.Instant) async throws(LockError) -> Session {
-        let session = Promise<Result<Session, ZooKeeperError>>()
-        let wait = client.whenSession { session.resolve($0) }
+        let session = PlainWait<Result<Session, LockError>>()
+        let wait = client.whenSession { session.finish($0.mapError { .session($0) }) }
         defer { if let wait { client.stopWaitingForSession(wait) } }
-        let timer = TimerThread.shared.schedule(at: deadline) {
+        session.start(until: Uptime(deadline)) { reason in
+            guard reason == .timedOut else { return session.finish(.failure(.cancelled(path))) }
             let detail = client.explaining("timed out waiting for a session")
             let error =
                 client.timeoutError(operation: "batch claim", path: path)
                 ?? ZooKeeperError(.requestTimedOut, operation: "batch claim", detail: detail)
-            session.resolve(.failure(error))
+            session.finish(.failure(.session(error)))
         }
-        defer { TimerThread.shared.cancel(timer) }
-        switch await session.valueUnlessCancelled() {
-        case .success(let session):
-            guard !isRejectedByShutdown else {
-                throw .session(RequestFailure.shuttingDown.error(operation: "batch claim", path: path))
-            }
-            return session
-        case .failure(let error): throw .session(error)
-        case nil: throw .cancelled(path)
+        let opened = try await session.outcome().get()
+        guard !isRejectedByShutdown else {
+            throw .session(RequestFailure.shuttingDown.error(operation: "batch claim", path: path))
         }
+        return opened
     }
 
     // MARK: Validation

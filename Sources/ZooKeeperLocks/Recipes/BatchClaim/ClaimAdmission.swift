@@ -11,7 +11,7 @@ final class ClaimAdmission: AdmissionWaiter {
     private static let markerLength = 36
 
     private let isForHolder: Bool
-    private let outcome = Promise<Outcome>()
+    let wait = PlainWait<Outcome>()
     /// Set unless no items were requested.
     let reservation = Promise<Reservation>()
 
@@ -25,38 +25,29 @@ final class ClaimAdmission: AdmissionWaiter {
         // The item's name appears in both paths, which also contain three more slashes.
         let bytes = count * (parents + 3 + Self.markerLength) + 2 * min(total, count * longest)
         guard count > 0 else {
-            outcome.resolve(.success(()))
+            wait.finish(.success(()))
             return
         }
         let demand = AdmissionDemand(
             kind: .claim, path: recipe.path, bytes: bytes, weight: min(count, Self.maximumWeight), timeout: timeout,
             caller: Nesting(of: recipe.client, in: bodies).caller(requesting: []))
         let admission = session.services.admission
-        let (reserved, event) = admission.request(demand, for: self, in: session)
+        let (reserved, start) = admission.request(demand, for: self, in: session)
         reservation.resolve(reserved)
-        admission.start(event, for: self, in: session)
+        admission.start(start, for: self, in: session)
+        wait.start(until: timeout.end) { [wait] reason in
+            if reason == .timedOut, case .noRoom(let failure) = reserved.delay { return wait.finish(.failure(failure)) }
+            wait.finish(.failure(RequestFailure(reason == .timedOut ? .requestTimedOut : .cancelled)))
+        }
     }
 
     func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
         switch event {
-        case .rejected(let failure): outcome.resolve(.failure(failure))
+        case .rejected(let failure): wait.finish(.failure(failure))
         // In a session that has ended, the first request reports the reason.
-        case .admitted, .sessionEnded: outcome.resolve(.success(()))
-        case .shuttingDown(let stage): if stage == .closing || !isForHolder { outcome.resolve(.failure(.shuttingDown)) }
+        case .admitted, .sessionEnded: wait.finish(.success(()))
+        case .shuttingDown(let stage): if stage == .closing || !isForHolder { wait.finish(.failure(.shuttingDown)) }
         }
-    }
-
-    func wait(until deadline: ContinuousClock.Instant) async -> Outcome {
-        if let outcome = outcome.current { return outcome }
-        let timer = TimerThread.shared.schedule(at: deadline) { [self] in
-            if case .noRoom(let failure)? = reservation.current?.delay {
-                outcome.resolve(.failure(failure))
-            } else {
-                outcome.resolve(.failure(RequestFailure(.requestTimedOut)))
-            }
-        }
-        defer { TimerThread.shared.cancel(timer) }
-        return await outcome.valueUnlessCancelled() ?? .failure(RequestFailure(.cancelled))
     }
 
     /// Must be called when the claim has ended. The admission queue remembers a batch until its release, because it

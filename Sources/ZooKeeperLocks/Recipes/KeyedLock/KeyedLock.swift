@@ -334,7 +334,7 @@ public struct KeyedLock: Sendable {
         try await multiLock(keys).tryAcquire(timeout: timeout, file: file, line: line)
     }
 
-    func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
+    @inline(never) func checkedLock(_ key: String) throws(LockError) -> DistributedLock {
         do {
             return try lock(for: key)
         } catch {

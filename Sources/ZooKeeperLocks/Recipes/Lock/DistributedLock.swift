@@ -202,7 +202,14 @@ public struct DistributedLock: Sendable {
         guard queue.configuration.isReentrant else {
             return LockQueue.BodyLease(lease: try await acquire(timeout: timeout, file: file, line: line))
         }
-        return try await queue.joinOrAcquire(timeout: client.behavior.timeout(timeout), file: file, line: line) {
+        return try await reenter(timeout: timeout, file: file, line: line)
+    }
+
+    /// Not inlined, so that the waiters of other locks do not pay for its async frame.
+    @inline(never) private func reenter(
+        timeout: Duration?, file: String, line: Int
+    ) async throws(LockError) -> LockQueue.BodyLease {
+        try await queue.joinOrAcquire(timeout: client.behavior.timeout(timeout), file: file, line: line) {
             remaining, _ async throws(LockError) in
             try await acquire(timeout: remaining, file: file, line: line)
         }

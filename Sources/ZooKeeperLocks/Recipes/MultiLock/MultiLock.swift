@@ -34,7 +34,7 @@ public struct MultiLock: Sendable {
     /// The options that the multi-lock was created with.
     public var options: Options { Options(queue.configuration) }
     private let queue: LockQueue
-    private let stripes: (path: NodePath, layout: StripeLayout)?
+    private let queues: LockTicket.Queues
 
     /// The maximum number of paths in one multi-lock.
     public static let maximumPaths = 1000
@@ -86,7 +86,7 @@ public struct MultiLock: Sendable {
         }
         queue = try LockQueue(
             first, client: client, configuration: configuration, policy: policy, operation: operation)
-        self.stripes = stripes
+        queues = LockTicket.Queues(self.paths, stripes: stripes)
         // Validate a placeholder transaction that has the same size as the real one.
         let operations = MultiLockMachine.entry(
             self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(configuration),
@@ -126,19 +126,8 @@ public struct MultiLock: Sendable {
         file: String = #fileID,
         line: Int = #line
     ) async throws(LockError) -> Lease {
-        let queue = try queue.withScopedLabel()
-        let plan = try WaitPlan(queue, paths: paths, timeout: client.behavior.timeout(timeout))
-        return try await queue.wait(for: contender(queue, plan, onPosition: onPosition), plan, file: file, line: line)
-    }
-
-    private func contender(_ queue: LockQueue, _ plan: WaitPlan, onPosition: (@Sendable (QueuePosition) -> Void)?)
-        -> Contender
-    {
-        let onlyIfAvailable = plan.timeout == .zero
-        let driver = MultiLockDriver(
-            queue, paths, stripes: stripes, onlyIfAvailable: onlyIfAvailable, nested: plan.nested,
-            caller: plan.caller, onPosition: onPosition)
-        return Contender(queue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: plan.isForHolder)
+        try await queue.acquire(
+            queues, timeout: client.behavior.timeout(timeout), onPosition: onPosition, file: file, line: line)
     }
 
     /// Acquires the locks if all of them are free, and returns `nil` otherwise. This method waits for the server's

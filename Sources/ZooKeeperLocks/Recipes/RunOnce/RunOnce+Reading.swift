@@ -11,6 +11,19 @@ extension RunOnce {
 
     // MARK: Reading the result
 
+    /// Makes a call's first check. It counts as waiting, because the reads of a stampede would delay every other lock.
+    func checkResult(within timeout: Duration?) async throws -> (RunOnceEvaluator, RunOnceEvaluator.Decision) {
+        let place = try WaitingPlace.take(for: .runOnce, at: lock.path, on: client, metrics: lock.queue.metrics)
+        defer { place?.leave() }
+        let retry = RetryDeadline(timeout)
+        let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in try await readResultForWriting() }
+        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
+        let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
+            try await evaluate(snapshot, evaluator)
+        }
+        return (evaluator, decision)
+    }
+
     func readResult() async throws(ZooKeeperError) -> RunOnceSnapshot {
         do throws(ZooKeeperError) {
             let (data, stat) = try await client.get(result)

@@ -165,12 +165,7 @@ public struct RunOnce: Sendable {
                     detail: "timeout must not be negative, but is \(timeout); pass zero to avoid waiting"))
         }
         let begin = ContinuousClock.now
-        let retry = RetryDeadline(timeout)
-        let snapshot = try await retrying(retry) { () async throws(ZooKeeperError) in try await readResultForWriting() }
-        let evaluator = RunOnceEvaluator(timeToLive: options.timeToLive, baseline: snapshot.zxid)
-        let decision = try await retrying(retry) { () async throws(ZooKeeperError) in
-            try await evaluate(snapshot, evaluator)
-        }
+        let (evaluator, decision) = try await checkResult(within: timeout)
         if let value = try value(of: decision) { return value }
         while true {
             switch try await waitForResultOrLock(

@@ -70,9 +70,10 @@ final class Arrivals: Sendable {
                 _ = record(due) { tally, wait in tally.waitCounts[schedule.bucket(of: wait)] += 1 }
             }
         } catch {
-            _ = record(due) { tally, _ in
-                if case LockError.timedOut = error { return }
-                tally.failures += 1
+            switch error as? LockError {
+            case .timedOut: break
+            case .session(let error) where error.code == .tooManyWaitingCalls: break
+            default: _ = record(due) { tally, _ in tally.failures += 1 }
             }
         }
     }

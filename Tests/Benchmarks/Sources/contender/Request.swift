@@ -3,7 +3,7 @@ import ZooKeeperLocks
 /// One request line from the coordinator; see the README. Fields that the workload does not need are omitted.
 struct Request: Codable, Sendable {
     enum Workload: String, Codable {
-        case cycle, revisit, keys, arrivals, contend, chain, idle, hold, wait
+        case cycle, revisit, keys, arrivals, backlog, contend, chain, idle, hold, wait
     }
 
     var workload: Workload

@@ -1,3 +1,4 @@
+import Glibc
 import ZooKeeper
 
 /// A pool of sessions that are opened on first use and then reused.
@@ -18,6 +19,7 @@ actor Sessions {
             var configuration = ZooKeeperClient.Configuration(servers: servers[clients.count % servers.count])
             configuration.sessionTimeout = timeout
             configuration.logger.logLevel = .error
+            configuration.maximumWaitingCalls = getenv("ZOOKEEPER_WAITING_LIMIT").flatMap { Int(String(cString: $0)) }
             clients.append(try await ZooKeeperClient.connect(configuration))
         }
         return Array(clients.prefix(count))

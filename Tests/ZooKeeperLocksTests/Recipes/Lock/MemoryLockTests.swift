@@ -61,9 +61,11 @@ import ZooKeeperTestKit
                     semaphore.path, client: client, configuration: .init(), policy: .permits(2, of: 2),
                     operation: "semaphore"
                 )
-                let driver = QueueDriver(queue, onlyIfAvailable: false, caller: .init(), onPosition: nil)
-                let contender = Contender(queue, driver: driver, onlyIfAvailable: false)
-                async let wait: Void = withUnsafeContinuation { contender.wait($0, within: nil) }
+                let hasFinished = Promise<Void>()
+                let ticket = LockTicket(queue, try WaitPlan(queue, timeout: nil), onPosition: nil)
+                let contender = ticket.sharedContender { if case .waitFinished = $0 { hasFinished.resolve(()) } }
+                let driver = try #require(contender.driver as? QueueDriver)
+                ticket.requestAdmission()
                 var previousWatch: WatchID?
                 for number in 1...50 {
                     while !Task.isCancelled {
@@ -87,7 +89,7 @@ import ZooKeeperTestKit
                     #expect(watches <= 3)
                 }
                 await held.release()
-                await wait
+                await hasFinished.value()
                 await contender.release()
             }
         }

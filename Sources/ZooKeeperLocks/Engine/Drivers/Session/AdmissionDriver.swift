@@ -21,6 +21,12 @@ final class AdmissionDriver: Sendable {
         case shuttingDown(ShutdownStage)
     }
 
+    /// What remains to be done for a new call, once the caller has stored its reservation.
+    struct Start: Sendable {
+        var event: Event?
+        var needsUpdate = false
+    }
+
     struct State {
         var queue: Queue
         /// One thread at a time passes verdicts to waiters, which keeps the calls in order and the stack shallow.
@@ -45,24 +51,25 @@ final class AdmissionDriver: Sendable {
         }
     }
 
-    /// Requests room for a call, without calling `waiter`. Pass the event to ``start(_:for:in:)``, and end the
+    /// Requests room for a call, without calling `waiter`. Pass the result to ``start(_:for:in:)``, and end the
     /// reservation when the call has stopped waiting or has deleted its znodes.
-    func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Event?) {
+    func request(_ demand: AdmissionDemand, for waiter: Waiter, in session: Session) -> (Reservation, Start) {
         // In a session that has ended, the call's requests fail with the reason for that.
-        var (ticket, event): (Queue.Ticket, Event?) = (.max, .admitted)
+        var (ticket, start) = (Queue.Ticket.max, Start(event: .admitted))
         withState(in: session) { state, conditions in
-            if let failure = state.queue.permanentFailure(of: demand) { return event = .rejected(failure) }
+            if let failure = state.queue.permanentFailure(of: demand) { return start.event = .rejected(failure) }
             let result = state.queue.request(demand, for: waiter, mayOvertake: !state.isAdmitting, conditions)
             ticket = result.ticket
-            if result.verdict == .queued { event = state.shutdownStage.map { .shuttingDown($0) } }
+            guard result.verdict == .queued else { return }
+            start.event = state.shutdownStage.map { .shuttingDown($0) }
+            start.needsUpdate = state.timer == nil || state.queue.window.hasRoom && !state.isAwaitingThread
         }
-        return (Reservation(admission: self, session: session, ticket: ticket, bytes: demand.bytes), event)
+        return (Reservation(admission: self, session: session, ticket: ticket, bytes: demand.bytes), start)
     }
 
-    func start(_ event: Event?, for waiter: Waiter, in session: Session) {
-        if let event { waiter.admissionChanged(event, in: session) }
-        if case .admitted = event { return }
-        update(in: session) { _, _ in }
+    func start(_ start: Start, for waiter: Waiter, in session: Session) {
+        if let event = start.event { waiter.admissionChanged(event, in: session) }
+        if start.needsUpdate { update(in: session) { _, _ in } }
     }
 
     /// Changes the queue, and then admits as many calls as possible.

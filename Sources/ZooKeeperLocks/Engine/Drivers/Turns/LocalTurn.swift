@@ -4,7 +4,7 @@ import ZooKeeper
 
 /// One task's turn on a contender that the tasks of a process share. It stores the state of that task's lease.
 final class LocalTurn: LeaseHolder {
-    typealias Turn = TurnMachine<TurnWaiter>.Turn
+    typealias Turn = ProcessTurns.Machine.Turn
 
     let turn: Turn
     let contender: Contender

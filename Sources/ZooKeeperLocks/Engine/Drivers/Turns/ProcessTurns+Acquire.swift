@@ -2,6 +2,36 @@ import Locking
 import ZooKeeper
 
 extension ProcessTurns {
+    /// A task that is waiting for its turn within the process.
+    final class Waiter: CallWait {
+        enum Outcome: Sendable {
+            case granted(LocalTurn)
+            /// The task left the local queue. `ahead` is the number of tasks that were ahead of it in this process.
+            case left(QueueMachine.ExitReason, ahead: Int)
+            /// The shared contender failed to enter the queue, or was withdrawn from it.
+            case contenderExited(QueueMachine.ExitReason, Contender)
+        }
+
+        private let wait = Locked(WaitState<Outcome>())
+        let onPosition: (@Sendable (QueuePosition) -> Void)?
+        let maximumHold: Duration?
+        /// Whether the task runs in a holder's body, and so keeps waiting during a graceful shutdown.
+        let isForHolder: Bool
+
+        init(onPosition: (@Sendable (QueuePosition) -> Void)?, maximumHold: Duration?, isForHolder: Bool) {
+            self.onPosition = onPosition
+            (self.maximumHold, self.isForHolder) = (maximumHold, isForHolder)
+        }
+
+        func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
+
+        func grant(_ turn: LocalTurn) {
+            // Measure the hold from now rather than from when the task resumes, because that task may itself be stuck.
+            if let maximumHold { turn.limitHold(to: maximumHold) }
+            finish(.granted(turn))
+        }
+    }
+
     // Not inlined, because that would add two kilobytes to the async frame of every acquire, including those that do
     // not take turns. Ten thousand of those may be waiting.
 
@@ -17,21 +47,21 @@ extension ProcessTurns {
     ) async throws(LockError) -> Lease {
         try lockQueue.validate(timeout: timeout)
         if Task.isCancelled { throw .cancelled(lockQueue.path) }
-        let observed = ObservedWait(lockQueue)
+        let observed = ObservedWait.start(lockQueue)
         if let turn = takeTurn() {
             onPosition?(turn.contender.position(ahead: 0))
             if let limit = lockQueue.configuration.maximumHold { turn.limitHold(to: limit) }
             let lease = Lease(of: turn, token: turn.turn.token, file: file, line: line)
-            observed.ended(with: lease, isHandover: false)
+            observed?.ended(with: lease, isHandover: false)
             return lease
         }
         do throws(LockError) {
             let lease = try await wait(share, lockQueue, timeout, onPosition, file, line)
             // The first turn on a znode waits for the server even if the lock is free.
-            observed.ended(with: lease, isHandover: lease.fencingToken.turn != 1 || lease.contender.driver.hasWaited)
+            observed?.ended(with: lease, isHandover: lease.fencingToken.turn != 1 || lease.contender.driver.hasWaited)
             return lease
         } catch {
-            observed.ended(with: error, timeout: timeout)
+            observed?.ended(with: error, timeout: timeout)
             throw error
         }
     }
@@ -40,91 +70,93 @@ extension ProcessTurns {
         _ share: Share, _ lockQueue: LockQueue, _ timeout: Duration?,
         _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
     ) async throws(LockError) -> Lease {
-        let plan = try WaitPlan(lockQueue, timeout: timeout)
+        var plan = try WaitPlan(lockQueue, timeout: timeout)
         defer { plan.end() }
         do throws(LockError) {
-            return try await wait(share, lockQueue, following: plan, onPosition, file, line)
+            try plan.begin(in: lockQueue)
+            let (wait, ahead) = try startWait(share, lockQueue, following: plan, onPosition)
+            switch await wait.outcome(endsWithService: plan.endsWithService) {
+            case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
+            case .left(.timedOut, _) where plan.onlyIfAvailable: throw noResponseError()
+            case .left(.timedOut, let left): throw await timeoutError(behind: left, after: .init(behind: ahead))
+            case .left(let reason, _): throw error(reason)
+            case .contenderExited(let reason, let contender):
+                throw await error(reason, contender, after: .init(behind: ahead))
+            }
         } catch {
             throw plan.explaining(error)
         }
     }
 
-    private func wait(
+    /// Requests a turn, and returns the wait for it and the number of tasks ahead.
+    @inline(never) private func startWait(
         _ share: Share, _ lockQueue: LockQueue, following plan: WaitPlan,
-        _ onPosition: (@Sendable (QueuePosition) -> Void)?, _ file: String, _ line: Int
-    ) async throws(LockError) -> Lease {
+        _ onPosition: (@Sendable (QueuePosition) -> Void)?
+    ) throws(LockError) -> (Waiter, ahead: Int) {
         if lockQueue.client.shutdownEndsWait(isForHolder: plan.isForHolder) { throw error(.shuttingDown) }
-        let (timeout, endsWithService) = (plan.timeout, plan.endsWithService)
-        if timeout == .zero, heldNode == nil, lockQueue.client.behavior.responseLimit == .zero {
-            throw Timeout(path: lockQueue.path).noResponseError(of: lockQueue.client)
-        }
-        let waiter = TurnWaiter(
-            maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder, onPosition: onPosition)
+        if plan.limit?.length == .zero, heldNode == nil { throw noResponseError() }
+        let waiter = Waiter(
+            onPosition: onPosition, maximumHold: lockQueue.configuration.maximumHold, isForHolder: plan.isForHolder)
         if plan.caller.depth > 0 { deepen(to: plan.caller.depth) }
-        if let ahead = requestTurn(waiter, mayWait: timeout != .zero, for: share) {
+        switch requestTurn(waiter, mayWait: !plan.onlyIfAvailable, for: share) {
+        case .taken: return (waiter, 0)
+        case .rejected(let ahead):
             // Unless this process holds the lock, the tasks ahead may only be waiting for the servers.
             guard heldNode == nil else { throw .timedOut(lockQueue.path, ahead: ahead, holder: nil) }
             throw Timeout(path: lockQueue.path, ahead: ahead, wasBlocked: true).error(of: lockQueue.client)
-        }
-        if let limit = timeout == .zero ? lockQueue.client.behavior.responseLimit : timeout {
-            let due = ContinuousClock.now + limit.bounded
-            waiter.setTimer(
-                TimerThread.shared.schedule(at: due) { [weak self, weak waiter] in
-                    if let waiter { self?.leave(waiter, .timedOut) }
-                })
-        }
-        let enclosingLoss = plan.enclosingLoss?.observe { [self] in stopAwaitingWithdrawal(of: waiter) }
-        plan.exemptionExpiry?.observe { [self] in leave(waiter, .shuttingDown) }
-        await ServiceShutdown.observe {
-            await withTaskCancellationHandler {
-                await withUnsafeContinuation { waiter.wait($0) }
-            } onCancel: {
-                leave(waiter, .cancelled)
-                enclosingLoss?.notifyAgain()
+        case .waits(let ticket, let ahead):
+            plan.start(waiter) { [self] in
+                leave(ticket, $0)
+            } skipCleanup: { [self] in
+                // The last task that stops waiting also waits for the contender to leave the queue.
+                let contender = state.withLock { state in
+                    state.leaving.first { $0.value === waiter }.flatMap { state.contenders[$0.key] }
+                }
+                contender?.driver.cleanupTimedOut()
             }
-        } onShutdown: { [self] in
-            if endsWithService { leave(waiter, .shuttingDown) }
-        }
-        switch waiter.outcome {
-        case .granted(let turn): return Lease(of: turn, token: turn.turn.token, file: file, line: line)
-        case .left(.timedOut, _) where timeout == .zero:
-            throw Timeout(path: lockQueue.path, delay: waitingContender?.driver.admissionDelay)
-                .noResponseError(of: lockQueue.client)
-        case .left(.timedOut, let ahead): throw await timeoutError(behind: ahead, after: waiter.delay)
-        case .left(let reason, _): throw error(reason)
-        case .contenderExited(let reason, let contender): throw await error(reason, contender, after: waiter.delay)
-        case nil: throw .cancelled(lockQueue.path)
+            return (waiter, ahead)
         }
     }
 
-    /// Resumes `waiter` if it has stopped waiting for a turn, and only waits for the contender to leave the queue.
-    private func stopAwaitingWithdrawal(of waiter: TurnWaiter) {
-        let contender = state.withLock { state in
-            state.leaving.first { $0.value === waiter }.flatMap { state.contenders[$0.key] }
-        }
-        contender?.driver.cleanupTimedOut()
+    @inline(never) private func noResponseError() -> LockError {
+        Timeout(path: lockQueue.path, delay: waitingContender?.ticket.reservation?.delay)
+            .noResponseError(of: lockQueue.client)
     }
 
     /// Returns the error for a task that timed out while other tasks in this process continue to wait.
-    private func timeoutError(behind localAhead: Int, after delay: AdmissionDelay?) async -> LockError {
+    @inline(never) private func timeoutError(behind localAhead: Int, after delay: AdmissionDelay?) async -> LockError {
         var timeout = Timeout(path: lockQueue.path, delay: delay)
         if let node = heldNode {
             let owner = Owner.current(
                 label: lockQueue.configuration.label, payload: lockQueue.configuration.payload, takesTurns: true)
             (timeout.ahead, timeout.holder, timeout.wasBlocked) = (localAhead, Holder(node: node, owner: owner), true)
         } else if let contender = waitingContender {
-            if case .noRoom(let failure) = contender.driver.admissionDelay { timeout.delay = .noRoom(failure) }
-            timeout.delay = timeout.delay ?? contender.driver.admissionDelay
+            let admissionDelay = contender.ticket.reservation?.delay
+            timeout.delay = if case .noRoom = admissionDelay { admissionDelay } else { delay ?? admissionDelay }
             let position = contender.driver.lastKnownPosition
             timeout.ahead = position.map { $0.count + localAhead }
             timeout.wasBlocked = contender.driver.wasBlocked(at: position)
-            timeout.holder = await contender.fetchHolder(position, in: lockQueue.path)
+            if let position, position.count > 0 {
+                let node = lockQueue.path.appending(unchecked: position.head)
+                timeout.holder = Holder(node: node, owner: await owner(of: node).valueUnlessCancelled() ?? nil)
+            }
         }
         return timeout.error(of: lockQueue.client)
     }
 
+    /// Reads a holder's record at most once a second, however many tasks time out behind it.
+    private func owner(of node: NodePath) -> Promise<Owner?> {
+        state.withLock { state in
+            if let read = state.holderRead, read.node == node, .now < read.expiry { return read.owner }
+            let owner = Promise<Owner?>()
+            state.holderRead = (node, .now + .seconds(1), owner)
+            Task.detached { [lockQueue] in owner.resolve(await Timeout.readOwner(of: node, through: lockQueue.client)) }
+            return owner
+        }
+    }
+
     /// Returns the error for a task whose contender failed to enter the queue or was withdrawn from it.
-    private func error(
+    @inline(never) private func error(
         _ reason: QueueMachine.ExitReason, _ contender: Contender, after delay: AdmissionDelay?
     ) async -> LockError {
         guard contender.exitInfo == nil else { return await contender.error(after: delay) }
@@ -135,7 +167,7 @@ extension ProcessTurns {
             .error(of: lockQueue.client)
     }
 
-    private func error(_ reason: QueueMachine.ExitReason) -> LockError {
+    @inline(never) private func error(_ reason: QueueMachine.ExitReason) -> LockError {
         switch reason {
         case .failed(let failure, let operation):
             .session(failure.error(operation: operation, path: lockQueue.path))
@@ -143,4 +175,8 @@ extension ProcessTurns {
         default: .cancelled(lockQueue.path)
         }
     }
+}
+
+extension AdmissionDelay? {
+    fileprivate init(behind tasks: Int) { self = tasks > 0 ? .contenders(tasks) : nil }
 }

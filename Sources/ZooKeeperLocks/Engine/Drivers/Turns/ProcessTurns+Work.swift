@@ -5,13 +5,13 @@ import ZooKeeper
 extension ProcessTurns {
     /// Work to perform after the state mutex has been unlocked.
     enum Work {
-        case grant(TurnWaiter, LocalTurn)
+        case grant(Waiter, LocalTurn)
         case lose(LocalTurn, LossReason)
         case enter(Contender)
         case withdraw(Contender, QueueMachine.ExitReason)
         case release(Contender, Watch?, TimerThread.ID?)
-        case fail([TurnWaiter], Contender)
-        case reject(TurnWaiter)
+        case fail([Waiter], Contender)
+        case reject(Waiter)
         case listQueue(Contender, node: Int)
         case wake(at: Duration)
         /// Retains the share until the mutex is unlocked, so that it is never deallocated under the mutex.
@@ -47,12 +47,12 @@ extension ProcessTurns {
                 defer { state.holder = nil }
                 return state.holder.map { .lose($0, reason) }
             case .enter(let node, let onlyIfAvailable):
-                let contender = contender(node, onlyIfAvailable: onlyIfAvailable, caller: state.caller)
+                let contender = contender(node, WaitPlan(sharedAtDepth: state.depth, onlyIfAvailable: onlyIfAvailable))
                 state.contenders[node] = contender
                 return .enter(contender)
             case .withdraw(let node, let waiter):
                 state.leaving[node] = waiter
-                return state.contenders[node].map { .withdraw($0, waiter.exitReason ?? .cancelled) }
+                return state.contenders[node].map { .withdraw($0, waiter.interruption ?? .cancelled) }
             case .release(let node):
                 let watch = state.watch?.node == node ? state.watch : nil
                 if watch != nil { state.watch = nil }
@@ -81,16 +81,9 @@ extension ProcessTurns {
         return local
     }
 
-    private func contender(_ node: Int, onlyIfAvailable: Bool, caller: AdmissionDemand.Caller) -> Contender {
+    private func contender(_ node: Int, _ plan: WaitPlan) -> Contender {
         // Capture `self` strongly, because it must receive reports for as long as the contender is in the queue.
-        let driver = QueueDriver(lockQueue, onlyIfAvailable: onlyIfAvailable, takesTurns: true, caller: caller) {
-            [self] in
-            handlePosition(node, $0)
-        }
-        // During a graceful shutdown, the contender keeps waiting for as long as any local task does.
-        return Contender(lockQueue, driver: driver, onlyIfAvailable: onlyIfAvailable, outlastsDraining: true) {
-            [self] in handleReport(node, $0)
-        }
+        LockTicket(lockQueue, plan) { self.handlePosition(node, $0) }.sharedContender { self.handleReport(node, $0) }
     }
 
     private func wake(at due: Duration) {
@@ -109,9 +102,9 @@ extension ProcessTurns {
     func perform(_ work: [Work]) {
         for item in work {
             switch item {
-            case .grant(let waiter, let turn): waiter.finishWait(.granted(turn))
+            case .grant(let waiter, let turn): waiter.grant(turn)
             case .lose(let turn, let reason): turn.handleLoss(reason)
-            case .enter(let contender): contender.driver.enterQueue()
+            case .enter(let contender): contender.ticket.requestAdmission()
             case .withdraw(let contender, let reason): contender.abandonWait(reason)
             case .release(let contender, let watch, let timer):
                 contender.requestRelease()
@@ -119,8 +112,8 @@ extension ProcessTurns {
                 if let watch { watch.session.unsubscribe(from: watch.id) }
             case .fail(let waiters, let contender):
                 let reason = contender.exitInfo?.reason ?? .cancelled
-                for waiter in waiters { waiter.finishWait(.contenderExited(reason, contender)) }
-            case .reject(let waiter): waiter.finishWait(.left(.unavailable, ahead: 0))
+                for waiter in waiters { waiter.finish(.contenderExited(reason, contender)) }
+            case .reject(let waiter): waiter.finish(.left(.unavailable, ahead: 0))
             case .listQueue(let contender, let node): listQueue(contender, node)
             case .wake(let due):
                 wake(at: due)

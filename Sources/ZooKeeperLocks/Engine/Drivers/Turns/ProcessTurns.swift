@@ -6,7 +6,7 @@ import ZooKeeper
 /// Passing a turn costs one step of the machine under a mutex, plus resuming a task. The server is involved only when
 /// the znode is created or deleted.
 final class ProcessTurns: Sendable {
-    typealias Machine = TurnMachine<TurnWaiter>
+    typealias Machine = TurnMachine<Waiter>
 
     struct State {
         var machine: Machine
@@ -17,7 +17,7 @@ final class ProcessTurns: Sendable {
         /// The latest revocation request, and the znode that it was written to.
         var revocation: (node: Int, event: LeaseEvent)?
         /// For each contender being withdrawn, the last task that stopped waiting. It is resumed after the withdrawal.
-        var leaving: [Int: TurnWaiter] = [:]
+        var leaving: [Int: Waiter] = [:]
         var watch: (node: Int, session: Session, id: WatchID)?
         /// Wakes the machine when the linger time may have elapsed.
         var timer: TimerThread.ID?
@@ -30,7 +30,9 @@ final class ProcessTurns: Sendable {
         /// Keeps these turns registered so that newly created locks find them; `nil` when no znode exists or is needed.
         var share: Share?
         /// The deepest nesting of any task that has requested a turn. A nested task may depend on any later contender.
-        var caller = AdmissionDemand.Caller()
+        var depth = 0
+        /// The latest read of the holder's record, which the tasks that time out share.
+        var holderRead: (node: NodePath, expiry: Uptime, owner: Promise<Owner?>)?
     }
 
     /// Determines how the znode is created.
@@ -67,16 +69,14 @@ final class ProcessTurns: Sendable {
 
     /// Gives the shared contender at least the priority of a call that is nested this deeply.
     func deepen(to depth: Int) {
-        state.withLock { $0.caller.depth = max($0.caller.depth, depth) }
-        waitingContender?.driver.deepen(to: depth)
+        state.withLock { $0.depth = max($0.depth, depth) }
+        waitingContender?.ticket.deepen(to: depth)
     }
 
     /// Adds a task to the local queue, or grants it a turn immediately.
     ///
     /// - Parameter share: The requested lock's reference to these turns.
-    /// - Returns: The number of tasks ahead in this process if the task was rejected because it cannot wait for them;
-    ///   otherwise `nil`.
-    func requestTurn(_ waiter: TurnWaiter, mayWait: Bool, for share: Share) -> Int? {
+    func requestTurn(_ waiter: Waiter, mayWait: Bool, for share: Share) -> Machine.TurnResponse {
         let (result, contender, queued) = step { state -> (Machine.TurnResponse, Contender?, QueuePosition?) in
             let result = state.machine.request(waiter, mayWait: mayWait)
             state.share = share
@@ -87,38 +87,28 @@ final class ProcessTurns: Sendable {
                 return (result, nil, nil)
             }
             if case .taken(let turn) = result {
-                waiter.finishWait(.granted(begin(turn, of: contender, &state)))
+                waiter.grant(begin(turn, of: contender, &state))
             }
             return (result, contender, nil)
         }
-        switch result {
-        case .taken: break
-        case .waits(let ticket, let ahead):
-            if let onPosition = waiter.onPosition, var position = contender?.position(ahead: 0) ?? queued {
-                position.ahead += ahead
-                onPosition(position)
-            }
-            if let reason = waiter.setTicket(ticket, behind: ahead) { leave(waiter, ticket, reason) }
-            // Tasks that are already queued are notified when a shutdown begins. This check covers those that join
-            // later.
-            leaveIfShuttingDown(waiter)
-        case .rejected(let ahead): return ahead
+        guard case .waits(_, let ahead) = result else { return result }
+        if let onPosition = waiter.onPosition, var position = contender?.position(ahead: 0) ?? queued {
+            position.ahead += ahead
+            onPosition(position)
         }
-        return nil
+        // Tasks that are already queued are notified when a shutdown begins. This check covers those that join later.
+        leaveIfShuttingDown(waiter)
+        return result
     }
 
-    private func leaveIfShuttingDown(_ waiter: TurnWaiter) {
-        if lockQueue.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { leave(waiter, .shuttingDown) }
+    private func leaveIfShuttingDown(_ waiter: Waiter) {
+        if lockQueue.client.shutdownEndsWait(isForHolder: waiter.isForHolder) { waiter.interrupt(.shuttingDown) }
     }
 
-    func leave(_ waiter: TurnWaiter, _ reason: QueueMachine.ExitReason) {
-        if let ticket = waiter.leave(reason) { leave(waiter, ticket, reason) }
-    }
-
-    private func leave(_ waiter: TurnWaiter, _ ticket: UInt64, _ reason: QueueMachine.ExitReason) {
+    func leave(_ ticket: UInt64, _ reason: QueueMachine.ExitReason) {
         let now = now
         let leave = step { $0.machine.leave(ticket, at: now) }
-        if case .left(_, let ahead) = leave { waiter.finishWait(.left(reason, ahead: ahead)) }
+        if case .left(let waiter, let ahead) = leave { waiter.finish(.left(reason, ahead: ahead)) }
     }
 
     /// Ends a turn.
@@ -177,7 +167,7 @@ final class ProcessTurns: Sendable {
             if let waiter = state.withLock({ $0.leaving.removeValue(forKey: node) }) {
                 // The lock was granted despite the withdrawal, and is being released again.
                 state.withLock { _ = $0.contenders.removeValue(forKey: node) }
-                waiter.finishWait(.contenderExited(waiter.exitReason ?? .cancelled, contender))
+                waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
             }
         case .waitFinished(.exited(let departed)):
             let contender = step { state in
@@ -189,7 +179,7 @@ final class ProcessTurns: Sendable {
                 return state.leaving.removeValue(forKey: node)
             }
             if let waiter, let contender {
-                waiter.finishWait(.contenderExited(waiter.exitReason ?? .cancelled, contender))
+                waiter.finish(.contenderExited(waiter.interruption ?? .cancelled, contender))
             }
         }
     }

@@ -23,6 +23,8 @@ struct AdmissionDemand: Sendable {
     var kind: Kind
     /// The path of the queue, or of the first one.
     var path: NodePath
+    /// The hash of that path's parent, if it is already known.
+    var parentHash: Int?
     /// The hash of each queue's path. A collision only makes two locks share their lines.
     var locks = InlineBag<Int>()
     /// The total size of the call's ephemeral znodes; see `Session.ephemeralSize(of:)`.
@@ -33,6 +35,8 @@ struct AdmissionDemand: Sendable {
     var waits = true
     /// Set for jobs and elections, which make few calls and must not wait for a backlog.
     var goesFirst = false
+    /// Whether the call stays in the client while its queue is long, although no call has expired yet.
+    var avoidsLongQueue = false
     var timeout: Timeout?
     var caller = Caller()
 }

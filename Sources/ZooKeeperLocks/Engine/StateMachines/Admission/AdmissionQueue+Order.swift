@@ -19,6 +19,14 @@ extension AdmissionQueue {
         var byLock: [Int: [Int: LazyHeap<Place>]] = [:]
         /// The number of admissions.
         var turn = 0 { didSet { if turn % 16 == 0, let parent = rotation.popFirst() { rotation.append(parent) } } }
+
+        mutating func addCandidate(_ place: Place, parent: Int?) {
+            byGroup[place.group, default: .init()].insert(place)
+            guard let parent else { return }
+            let parentCount = byParent.count
+            byParent[parent, default: .init()].insert(place)
+            if byParent.count > parentCount { rotation.append(parent) }
+        }
     }
 
     /// Whether calls are waiting only for the window.
@@ -45,22 +53,14 @@ extension AdmissionQueue {
     mutating func move(_ ticket: Ticket, toLineOf lock: Int? = nil, wakesNext: Bool = true) {
         guard let call = calls[ticket] else { return }
         calls.change(ticket) { ($0.moves, $0.awaitedLock) = ($0.moves + 1, lock ?? $0.awaitedLock) }
-        insert(call, ticket, inLineOf: lock)
+        let place = Place(arrival: call.arrival, moves: call.moves + 1, group: call.group, ticket: ticket)
+        if let lock {
+            lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place)
+        } else {
+            lines.addCandidate(place, parent: call.isLate ? nil : call.parentLine)
+        }
         if shortage?.place.ticket == ticket { shortage = nil }
         if wakesNext, let previous = call.awaitedLock, previous != lock { wake(previous) }
-    }
-
-    private mutating func insert(_ call: Call, _ ticket: Ticket, inLineOf lock: Int?) {
-        let place = Place(arrival: call.arrival, moves: call.moves + 1, group: call.group, ticket: ticket)
-        let isCurrent = { [calls] in Self.isCurrent($0, calls) }
-        if let lock {
-            return lines.byLock[lock, default: [:]][call.group, default: .init()].insert(place, isCurrent: isCurrent)
-        }
-        lines.byGroup[call.group, default: .init()].insert(place, isCurrent: isCurrent)
-        guard !call.isLate else { return }
-        let parent = call.demand.path.parent.hashValue &+ call.level
-        if lines.byParent[parent] == nil { lines.rotation.append(parent) }
-        lines.byParent[parent, default: .init()].insert(place, isCurrent: isCurrent)
     }
 
     /// Records that a call is no longer queued.
@@ -111,4 +111,6 @@ extension AdmissionQueue {
 extension AdmissionQueue.Call {
     /// Calls of one level and of similar size form a group, so that one without room hides none that would easily fit.
     var group: Int { (demand.waits ? demand.bytes.leadingZeroBitCount : 0) * 8 + level }
+
+    var parentLine: Int { (demand.parentHash ?? (demand.path.parent ?? .root).hashValue) &+ level }
 }

@@ -3,7 +3,7 @@ import ZooKeeper
 
 /// What delayed a call in the client before it timed out.
 enum AdmissionDelay: Sendable {
-    case noRoom(RequestFailure)
+    indirect case noRoom(RequestFailure)
     /// The session already had this many contenders for the same lock.
     case contenders(Int)
     /// Calls had to wait for the entries of other calls.
@@ -82,6 +82,7 @@ extension AdmissionQueue {
         let message =
             shortage == nil
             ? "lock calls are waiting in the client, because they arrive faster than the servers can handle them"
+                + " or their lock can be granted; pass timeouts, and set maximumWaitingCalls"
             : "lock calls are waiting for room, because the next one would take the session too close to "
                 + "maximumEphemeralBytes; if its holders are waiting for further locks, acquire those in one call; "
                 + "otherwise \(ZooKeeperError.Code.ephemeralRemedy)"

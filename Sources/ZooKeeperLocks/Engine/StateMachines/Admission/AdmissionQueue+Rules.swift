@@ -41,8 +41,12 @@ extension AdmissionQueue {
         let lacksWatches =
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
-        return lacksWatches || waitingBytes >= limit / 2 || passes(call)
-            || lock.waiters >= 8 && call.demand.timeout.map { $0.length < (lock.expiredTimeout ?? .zero) * 2 } == true
+        if lacksWatches || waitingBytes >= limit / 2 || passes(call) { return true }
+        if call.demand.avoidsLongQueue, lock.waiters >= Self.longQueueLength, lock.exclusive + lock.blocked > 0 {
+            return true
+        }
+        // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue.
+        return lock.waiters >= 8 && call.demand.timeout.map { $0.length < (lock.expiredTimeout ?? .zero) * 2 } == true
     }
 
     /// Returns the room that calls at this level leave free for more deeply nested ones.

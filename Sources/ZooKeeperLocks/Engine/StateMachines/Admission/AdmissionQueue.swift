@@ -86,8 +86,9 @@ struct AdmissionQueue<Waiter> {
         }
         (lastNumber, queuedCount) = (lastNumber + 1, queuedCount + 1)
         (call.waiter, call.arrival) = (waiter, lastNumber + (call.demand.goesFirst ? .min : 0))
+        let (arrival, group, parent) = (call.arrival, call.group, call.parentLine)
         let ticket = calls.insert(call)
-        move(ticket)
+        lines.addCandidate(Place(arrival: arrival, moves: 0, group: group, ticket: ticket), parent: parent)
         return (ticket, .queued)
     }
 
@@ -172,14 +173,15 @@ struct AdmissionQueue<Waiter> {
         }
         guard call.demand.kind != .claim else { return }
         (enteringBytes, waitingBytes) = (enteringBytes + entering * bytes, waitingBytes + waiting * bytes)
-        let isExclusive = call.demand.kind == .exclusive
+        let (isExclusive, avoidsLongQueue) = (call.demand.kind == .exclusive, call.demand.avoidsLongQueue)
         let expired = timeout.flatMap { waiting < 0 && $0.end <= conditions.now ? $0.length : nil }
         func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
             (lock.count, lock.waiters) = (lock.count + admitted, lock.waiters + waiting)
             lock.blocked += waiting - entering
             if isExclusive { lock.exclusive += admitted }
-            let isLong = lock.waiters >= Self.longQueueLength
+            // A queue that the calls keep from growing counts as long until half of it has left.
+            let isLong = lock.waiters >= Self.longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
             lock.expiredTimeout = isLong ? expired ?? lock.expiredTimeout : hasLine ? lock.expiredTimeout : nil
             entry = lock.count > 0 || lock.expiredTimeout != nil ? lock : nil
             return hasLine && !isLong

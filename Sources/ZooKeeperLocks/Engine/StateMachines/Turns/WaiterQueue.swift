@@ -53,6 +53,7 @@ struct WaiterQueue<Waiter: Sendable>: Sendable {
         slots[index].waiter = nil
         count -= 1
         let ahead = slots[head..<index].reduce(into: 0) { if $1.waiter != nil { $0 += 1 } }
+        while head < slots.count, slots[head].waiter == nil { head += 1 }
         // Compact the storage, which would otherwise keep growing while one task holds the lock and others stop
         // waiting.
         if slots.count > 64, slots.count > 2 * count {

@@ -1,0 +1,32 @@
+import ZooKeeper
+
+extension LockTicket {
+    /// Returns the error for a wait that did not acquire the lock, without naming the holder.
+    ///
+    /// - Parameter path: The path that `reason` applies to.
+    @inline(never) func error(
+        for reason: QueueMachine.ExitReason, at path: NodePath, ahead: Int? = nil, wasBlocked: Bool = false,
+        delay: AdmissionDelay?
+    ) -> LockError {
+        switch reason {
+        case .cancelled:
+            return .cancelled(path)
+        case .failed(var failure, let operation):
+            // The end of a session reaches the machine as a bare code.
+            if failure.detail.isEmpty { failure.detail = client.rejectionDetail(for: failure.code) ?? "" }
+            return .session(failure.error(operation: operation, path: path))
+        case .permitCountMismatch(let found):
+            return .permitsDisagree(path, expected: lockQueue.policy.permits ?? 0, found: found)
+        case .stripeLayoutMismatch(let expected, let found):
+            return .stripesDisagree(path, expected: expected, found: found)
+        case .unsatisfiable(let reason):
+            return lockQueue.error(reason)
+        case .timedOut where plan.onlyIfAvailable:
+            return Timeout(path: path, delay: delay).noResponseError(of: client)
+        case .timedOut:
+            return Timeout(path: path, ahead: ahead, wasBlocked: wasBlocked, delay: delay).error(of: client)
+        case .unavailable, .released:
+            return .timedOut(path, ahead: ahead ?? 1, holder: nil)
+        }
+    }
+}

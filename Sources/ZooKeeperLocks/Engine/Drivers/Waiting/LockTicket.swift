@@ -1,0 +1,184 @@
+import Locking
+import ZooKeeper
+
+/// A lock call's request to enter its queues. It waits for a session and for admission, and again if that session expires.
+///
+/// The ``Contender`` is built only on admission, so a call that times out in the client costs little time and memory.
+final class LockTicket: CallWait, AdmissionWaiter {
+    /// The queues of a multi-lock.
+    final class Queues: Sendable {
+        let paths: [NodePath]
+        let stripes: (path: NodePath, layout: StripeLayout)?
+
+        init(_ paths: [NodePath], stripes: (path: NodePath, layout: StripeLayout)?) {
+            (self.paths, self.stripes) = (paths, stripes)
+        }
+    }
+
+    enum Outcome: Sendable {
+        /// The contender has been granted the lock, or has exited.
+        case entered(Contender)
+        case neverEntered(QueueMachine.ExitReason, AdmissionDelay?)
+    }
+
+    private struct State {
+        /// Set from the first admission until the contender has left every queue.
+        var contender: Contender?
+        var reservation: Reservation?
+        /// The nesting depth that determines the call's priority.
+        var depth: Int
+        var sessionWait: ZooKeeperClient.SessionWait?
+        /// Whether a call that found no room has made its session check the count.
+        var hasAudited = false
+        var isEnded = false
+    }
+
+    let lockQueue: LockQueue
+    let queues: Queues?
+    let plan: WaitPlan
+    let onPosition: (@Sendable (QueuePosition) -> Void)?
+    let observed: ObservedWait?
+    let injectedBugs = InjectedBugs.ofCurrentTask
+    private let wait = Locked(WaitState<Outcome>())
+    private let state: Locked<State>
+
+    init(
+        _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: WaitPlan, observed: ObservedWait? = nil,
+        onPosition: (@Sendable (QueuePosition) -> Void)?
+    ) {
+        state = Locked(State(depth: plan.caller.depth))
+        (self.lockQueue, self.queues, self.observed) = (lockQueue, queues, observed)
+        self.plan = plan
+        self.onPosition = onPosition
+    }
+
+    var client: ZooKeeperClient { lockQueue.client }
+    var reservation: Reservation? { state.withLock { $0.reservation } }
+
+    func withWaitState<R: Sendable>(_ body: (inout WaitState<Outcome>) -> R) -> R { wait.withLock { body(&$0) } }
+
+    /// Begins the wait of the calling task.
+    func start() {
+        if Task.isCancelled { return abandon(.cancelled) }
+        if plan.limit?.length == .zero { return abandon(.timedOut) }
+        requestAdmission()
+        plan.start(self) { [self] in
+            abandon($0)
+        } skipCleanup: { [self] in
+            state.withLock { $0.contender }?.driver.cleanupTimedOut()
+        }
+    }
+
+    /// Builds the contender that the tasks of a process share. No task waits for this ticket.
+    func sharedContender(onReport: @escaping @Sendable (Contender.Report) -> Void) -> Contender {
+        let contender = Contender(self, driver: QueueDriver(self, takesTurns: true), onReport: onReport)
+        state.withLock { $0.contender = contender }
+        return contender
+    }
+
+    // MARK: Admission
+
+    /// Requests admission to the client's current session, or to the next one if there is none.
+    func requestAdmission() {
+        if let session = client.currentSession { return requestAdmission(in: session) }
+        let sessionWait = client.whenSession { [self] result in
+            switch result {
+            case .success(let session): requestAdmission(in: session)
+            case .failure(let error): fail(RequestFailure(error.code))
+            }
+        }
+        guard let sessionWait else { return }
+        let isEnded = state.withLock { state in
+            state.sessionWait = sessionWait
+            return state.isEnded
+        }
+        if isEnded { client.stopWaitingForSession(sessionWait) }
+    }
+
+    private func requestAdmission(in session: Session) {
+        let services = session.services
+        if let (path, name) = blockingOrphan(in: services) { return remove(name, at: path, in: session) }
+        var demand = demand(in: session)
+        // Hold the mutex, so that the reservation is stored before another thread can admit or end the call.
+        let start = state.withLock { state -> AdmissionDriver.Start? in
+            guard !state.isEnded else { return nil }
+            demand.caller.depth = state.depth
+            let (reservation, start) = services.admission.request(demand, for: self, in: session)
+            state.reservation = reservation
+            return start
+        }
+        if let start { services.admission.start(start, for: self, in: session) }
+    }
+
+    private func demand(in session: Session) -> AdmissionDemand {
+        // Readers are granted the lock together, so limiting them would leave most behind the next writer.
+        var demand = AdmissionDemand(
+            kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: lockQueue.path,
+            parentHash: lockQueue.parentHash, bytes: 0, waits: !plan.onlyIfAvailable,
+            goesFirst: lockQueue.configuration.recipe.isLongRunning,
+            avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
+            timeout: plan.limit,
+            caller: plan.caller)
+        let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
+        for queue in 0..<count {
+            demand.locks.add(queues?.paths[queue].hashValue ?? lockQueue.pathHash)
+            demand.bytes += session.ephemeralSize(of: queues?.paths[queue] ?? lockQueue.path) + 1 + nameLength
+        }
+        let recordSize =
+            (lockQueue.configuration.payload?.count ?? 0) + (lockQueue.configuration.label?.utf8.count ?? 0)
+        demand.weight = count + (demand.bytes + count * recordSize) / 512
+        return demand
+    }
+
+    func admissionChanged(_ event: AdmissionDriver.Event, in session: Session) {
+        switch event {
+        case .admitted:
+            let contender = state.withLock { state in
+                guard state.contender == nil, !state.isEnded else { return state.contender }
+                state.contender = Contender(self, driver: queues.map { MultiLockDriver(self, $0) } ?? QueueDriver(self))
+                return state.contender
+            }
+            contender?.driver.enterQueue(in: session)
+        case .rejected(let failure):
+            if failure.wasNeverSent || state.withLock({ exchange(&$0.hasAudited, with: true) }) { return fail(failure) }
+            // The session may be counting znodes that other clients have deleted.
+            session.auditIfDue { self.requestAdmission() }
+        case .shuttingDown(let stage):
+            if let contender = state.withLock({ $0.contender }) { return contender.handleClientShutdown(stage) }
+            if plan.ends(at: stage) { abandon(.shuttingDown) }
+        case .sessionEnded: requestAdmission()
+        }
+    }
+
+    /// Gives the call at least the priority of one that is nested this deeply.
+    func deepen(to depth: Int) {
+        state.withLock { $0.depth = max($0.depth, depth) }
+        guard let reservation else { return }
+        reservation.admission.update(in: reservation.session) { queue, _ in
+            queue.deepen(reservation.ticket, to: depth)
+        }
+    }
+
+    // MARK: Ending
+
+    func fail(_ failure: RequestFailure) { abandon(.failed(failure, operation: "acquire")) }
+
+    private func abandon(_ reason: QueueMachine.ExitReason) {
+        let (contender, wasEnded) = state.withLock { ($0.contender, exchange(&$0.isEnded, with: $0.contender == nil)) }
+        if let contender { return contender.abandonWait(reason) }
+        guard !wasEnded else { return }
+        let delay = reason == .timedOut ? state.withLock { $0.reservation.take() }?.expire() : nil
+        end()
+        finish(.neverEntered(reason, delay))
+    }
+
+    /// Frees the call's room in its session, once it has no znodes.
+    func end() {
+        let (reservation, sessionWait, _) = state.withLock { state in
+            state.isEnded = true
+            return (state.reservation.take(), state.sessionWait.take(), state.contender.take())
+        }
+        reservation?.end()
+        if let sessionWait { client.stopWaitingForSession(sessionWait) }
+    }
+}

@@ -1,0 +1,77 @@
+import Locking
+import ZooKeeper
+
+/// One of the places that a client's `maximumWaitingCalls` allows.
+///
+/// The limit belongs to the client and not to a session, so it also covers calls that wait for a session or a turn.
+final class WaitingPlace: Sendable {
+    private final class Places: Sendable {
+        let limit: Locked<WaitLimit>
+        /// When a call last found no free place.
+        let lastFull = Locked<Uptime?>(nil)
+        /// The messages are prepared once, because most calls are rejected under overload.
+        let (clientIsFull, lockIsFull): (String, String)
+
+        init(count: Int) {
+            limit = Locked(WaitLimit(freePlaces: count))
+            let ending = "maximumWaitingCalls, which is \(count); retry later, and check for overload or an outage"
+            clientIsFull = "this client's waiting lock calls have reached \(ending)"
+            lockIsFull = "too many calls wait for this lock, which gets at most half of \(ending)"
+        }
+    }
+
+    private let places: Places
+    private let locks: InlineBag<Int>
+
+    private init(_ places: Places, _ locks: InlineBag<Int>) { (self.places, self.locks) = (places, locks) }
+
+    private static func places(of client: ZooKeeperClient) -> Places? {
+        client.configuration.maximumWaitingCalls.map { count in
+            client.attachments.value(of: Places.self) { Places(count: count) }
+        }
+    }
+
+    /// Returns whether the client has run out of places within the last second.
+    static func areScarce(on client: ZooKeeperClient) -> Bool {
+        places(of: client)?.lastFull.withLock { $0 }.map { .now - $0 < .seconds(1) } ?? false
+    }
+
+    /// Takes a place for a call, which must later call ``leave()``. Returns `nil` if the call needs none.
+    ///
+    /// - Parameter paths: All paths of a multi-lock request, of which `path` is the first.
+    @inline(never) static func take(
+        for recipe: RecipeKind, at path: NodePath, of paths: [NodePath]? = nil, depth: Int, on client: ZooKeeperClient
+    ) throws(LockError) -> WaitingPlace? {
+        guard let places = places(of: client) else { return nil }
+        var locks = InlineBag<Int>()
+        if let paths { for path in paths { locks.add(path.hashValue) } } else { locks.add(path.hashValue) }
+        var (path, detail) = (path, places.clientIsFull)
+        switch places.limit.withLock({ $0.enter(locks, depth: depth, isLongRunning: recipe.isLongRunning) }) {
+        case .accepted: return WaitingPlace(places, locks)
+        case .exempt: return nil
+        case .clientIsFull: places.lastFull.withLock { $0 = .now }
+        case .lockIsFull(let lock): (path, detail) = (paths?.first { $0.hashValue == lock } ?? path, places.lockIsFull)
+        }
+        // A worker that is being stopped must get the same error as without the limit.
+        if Task.isCancelled { throw .cancelled(path) }
+        let operation = recipe == .batchClaim ? "batch claim" : "acquire"
+        if client.isShuttingDown || ServiceShutdown.hasBegun {
+            throw .session(RequestFailure.shuttingDown.error(operation: operation, path: path))
+        }
+        throw .session(ZooKeeperError(.tooManyWaitingCalls, operation: operation, path: path, detail: detail))
+    }
+
+    /// Takes a place for requests that are sent without a queue, and so have no ``ObservedWait`` to count a rejection.
+    static func take(
+        for recipe: RecipeKind, at path: NodePath, on client: ZooKeeperClient, metrics: LockMetrics?
+    ) throws(LockError) -> WaitingPlace? {
+        do {
+            return try take(for: recipe, at: path, depth: Nesting(of: client).depth, on: client)
+        } catch {
+            if error.category == .overloaded { ObservedWait.recordRejection(in: metrics) }
+            throw error
+        }
+    }
+
+    func leave() { places.limit.withLock { $0.leave(locks) } }
+}

@@ -1,0 +1,224 @@
+import Locking
+import TestSupport
+import Testing
+import ZooKeeperTestKit
+
+@testable import ZooKeeper
+@testable import ZooKeeperLocks
+
+/// Tests the limit on waiting calls, and what the calls for a hot lock cost the servers.
+@Suite(.lightweight) struct WaitingCallTests {
+    private let long = Duration.seconds(600)
+
+    private func configuration(limit: Int?, _ version: ZooKeeperClient.BehaviorVersion = .v2)
+        -> ZooKeeperClient.Configuration
+    {
+        var configuration = InterceptedEnsemble.patient
+        (configuration.maximumWaitingCalls, configuration.behaviorVersion) = (limit, version)
+        return configuration
+    }
+
+    /// Runs `body` while one call waits for a held lock.
+    private func whileACallWaits(on client: ZooKeeperClient, _ body: () async throws -> Void) async throws {
+        let lock = try client.lock("/held")
+        let held = try await lock.acquire()
+        let waiter = Task.detached { try await lock.withLock { _ in } }
+        try await waitForChildren(of: lock, count: 2)
+        try await body()
+        await held.release()
+        try await waiter.value
+    }
+
+    @Test(arguments: [ZooKeeperClient.BehaviorVersion.v1, .v2])
+    func fullClientRejectsEveryRecipeUntilAPlaceIsFree(version: ZooKeeperClient.BehaviorVersion) async throws {
+        var calls: [(ZooKeeperClient) async throws -> Void] = []
+        for recipe in OptionalRecipe.allCases {
+            for timeout in [.zero, long] { calls.append { _ = try await recipe.run(on: $0, timeout: timeout) } }
+        }
+        calls.append { try await $0.batchClaim("/rows").claim(["a"], upTo: 1).release() }
+        calls.append { _ = try await $0.runOnce("/once").value { _ in [] } }
+        for call in calls {
+            try await InterceptedEnsemble().with(configuration(limit: 1, version)) { client, _ in
+                try await whileACallWaits(on: client) {
+                    let error = await #expect(throws: LockError.self) { try await call(client) }
+                    #expect(error?.category == .overloaded && error?.session?.code == .tooManyWaitingCalls)
+                }
+                for _ in 0..<2 { try await call(client) }
+            }
+        }
+    }
+
+    @Test(arguments: [DistributedLock.Fairness.strict, .perProcess(maxConsecutive: 100)])
+    func hotKeyTakesHalfOfThePlaces(fairness: DistributedLock.Fairness) async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 10)) { client, _ in
+            let locks = try client.keyedLock("/stock", options: .init(fairness: fairness))
+            let held = try await locks.acquire("hot")
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<30 { group.addTask { try await locks.withLock("hot") { _ in } } }
+                for _ in 0..<25 {
+                    let result = await group.nextResult()
+                    let error = #expect(throws: LockError.self) { try result?.get() }
+                    #expect(error?.category == .overloaded)
+                }
+                try await locks.withLock("cold") { _ in }
+                let error = await #expect(throws: LockError.self) {
+                    try await client.keyedLock("/stock").acquire(["cold", "hot"])
+                }
+                #expect(error?.session?.path == held.path)
+                await held.release()
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    @Test func nestedCallsJobsAndElectionsAreExempt() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
+            let outer = try await client.lock("/outer").acquire()
+            try await whileACallWaits(on: client) {
+                let count = try await outer.runAndRelease { _ in
+                    try await client.lock("/inner").withLock { _ in
+                        try await client.batchClaim("/rows").withBatch(of: ["a"], upTo: 1) { $0.items.count }
+                    }
+                }
+                #expect(count == 1)
+                #expect(try await client.election("/leader").withLeadership { _ in true })
+                #expect(try WaitingPlace.take(for: .job, at: .root, depth: 0, on: client) == nil)
+                #expect(!WaitingPlace.areScarce(on: client))
+            }
+        }
+    }
+
+    @Test(arguments: OptionalRecipe.allCases) func failedCallReturnsItsPlace(recipe: OptionalRecipe) async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(limit: 1)) { client in
+            try await ensemble.disconnect(client)
+            _ = await first(of: client.states) { $0 == .suspended }
+            let cancelled = Task { try await recipe.run(on: client, timeout: long) }
+            try await waitUntil { client.hasContenders }
+            cancelled.cancel()
+            _ = await cancelled.result
+            let error = await #expect(throws: LockError.self) {
+                try await recipe.run(on: client, timeout: .milliseconds(20))
+            }
+            #expect(error?.category == .unavailable)
+            try await ensemble.reconnect(client)
+            #expect(try await recipe.run(on: client, timeout: long) == true)
+        }
+    }
+
+    @Test func rejectedRunOnceDoesNotReadItsResult() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 1)) { client, interceptor in
+            let once = try client.runOnce("/once")
+            try await whileACallWaits(on: client) {
+                interceptor.setRule { if case .get(once.result, _) = $0 { .reject(.notAuthorized) } else { .forward } }
+                let error = await #expect(throws: LockError.self) { try await once.value { _ in [] } }
+                #expect(error?.category == .overloaded)
+            }
+        }
+    }
+
+    @Test func cancelledCallIsNotReportedAsRejected() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
+            try await whileACallWaits(on: client) {
+                let call = Task {
+                    withUnsafeCurrentTask { $0?.cancel() }
+                    try await client.lock("/lock").withLock { _ in }
+                }
+                await #expect(throws: CancellationError.self) { try await call.value }
+            }
+        }
+    }
+
+    @Test(arguments: [0, -1]) func limitBelowOneIsInvalid(limit: Int) {
+        let error = #expect(throws: ZooKeeperError.self) { try configuration(limit: limit).validate() }
+        #expect(error?.detail.contains("maximumWaitingCalls") == true)
+    }
+
+    enum Crowd: CaseIterable { case writers, version1, withoutTimeouts, readers }
+
+    @Test(arguments: Crowd.allCases) func crowdOfTimedWritersStaysOutOfALongQueueInVersion2(crowd: Crowd) async throws {
+        try await InterceptedEnsemble().with(configuration(limit: nil, crowd == .version1 ? .v1 : .v2)) { client, _ in
+            let (lock, timeout) = (try client.readWriteLock("/hot"), crowd == .withoutTimeouts ? nil : long)
+            let held = try await lock.writeLock.acquire()
+            let admission = try #require(client.currentSession).services.admission
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<80 {
+                    group.addTask {
+                        try await (crowd == .readers ? lock.readLock : lock.writeLock).withLock(timeout: timeout) { _ in
+                        }
+                    }
+                }
+                try await waitUntil {
+                    admission.state.withLock {
+                        $0.queue.calls.count == 81 && $0.queue.window.inFlight == 0 && !$0.queue.hasBacklog
+                    }
+                }
+                #expect(try await client.children("/hot").count == (crowd == .writers ? 65 : 81))
+                await held.release()
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    @Test func tasksThatTimeOutBeforeTheirTurnShareOneReadOfTheHolder() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: nil, .v1)) { client, interceptor in
+            let held = try await client.lock("/hot").acquire()
+            let lock = try client.lock("/hot", options: .init(fairness: .perProcess(maxConsecutive: 100)))
+            let (isQueued, reads) = (Promise<Void>(), Recorder<Bool>())
+            async let first = lock.acquire(onPosition: { _ in isQueued.resolve(()) })
+            await isQueued.value()
+            interceptor.setRule { request in
+                if case .get(held.node, nil) = request { reads.append(true) }
+                return .forward
+            }
+            let start = ContinuousClock.now
+            await withDiscardingTaskGroup { group in
+                for _ in 0..<200 {
+                    group.addTask {
+                        let error = await #expect(throws: LockError.self) {
+                            try await lock.acquire(timeout: .milliseconds(20))
+                        }
+                        let holder: Holder? = if case .timedOut(_, _, let holder) = error { holder } else { nil }
+                        #expect(holder?.node == held.node)
+                    }
+                }
+            }
+            #expect((1...1 + Int((.now - start) / .seconds(1))).contains(reads.all.count))
+            await held.release()
+            try await first.release()
+        }
+    }
+
+    @Test func fullClientThatShutsDownReportsTheShutdown() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
+            let place = try WaitingPlace.take(for: .lock, at: .root, depth: 0, on: client)
+            defer { place?.leave() }
+            await client.shutDown()
+            let error = await #expect(throws: LockError.self) { try await client.lock("/lock").acquire() }
+            #expect(error?.category == .shuttingDown)
+        }
+    }
+
+    @Test func leaseDoesNotRetainTheHolderThatEnclosedItsWait() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            weak var outer: Contender?
+            let inner = try await client.lock("/outer").withLock { lease in
+                outer = lease.contender
+                return try await client.lock("/inner").acquire()
+            }
+            try await waitUntil { outer == nil }
+            #expect(inner.isHeld)
+            await inner.release()
+        }
+    }
+
+    @Test func waitReportsOnlyItsFirstInterruptionAndKeepsItsFirstOutcome() async {
+        let (wait, reasons) = (PlainWait<Int>(), Recorder<QueueMachine.ExitReason>())
+        wait.interrupt(.shuttingDown)
+        wait.start(until: .now) { reasons.append($0) }
+        wait.interrupt(.cancelled)
+        for outcome in 1...2 { wait.finish(outcome) }
+        #expect(await wait.outcome() == 1)
+        #expect(reasons.all == [.shuttingDown])
+    }
+}
