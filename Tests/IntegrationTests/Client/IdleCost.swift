@@ -5,7 +5,7 @@ import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
-/// Measures the CPU time and log output of clients that cannot reach a working server.
+/// Measures the CPU time, wake-ups and log output of clients that cannot reach a working server.
 enum IdleCost {
     /// The delay before the measurement starts, which skips the initial burst of log lines.
     static let settlingTime = Duration.seconds(1)
@@ -73,11 +73,13 @@ enum IdleCost {
         // Real sleeps are required, because the test measures activity over a period of time.
         try await Task.sleep(for: settlingTime)
         let lines = recorders.map { $0.all.count }
-        let start = OwnProcess.cpuTime
+        let (start, sleeps) = (OwnProcess.cpuTime, OwnProcess.sleepCount)
         try await Task.sleep(for: span)
         let share = (OwnProcess.cpuTime - start) / span
+        let wakeUps = Double(OwnProcess.sleepCount - sleeps) / (span / .seconds(1))
         let logged = zip(recorders, lines).map { Double($0.all.count - $1) / (span / .seconds(1)) }
         #expect(share < 0.05, "\(share * 100) % of a core")
+        #expect(wakeUps < 200 * Double(recorders.count), "\(wakeUps) wake-ups per second")
         #expect(logged.allSatisfy { $0 < 10 }, "\(logged) lines per second")
     }
 }

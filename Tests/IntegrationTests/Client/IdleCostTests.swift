@@ -9,13 +9,18 @@ import ZooKeeperTestKit
 struct IdleCostTests {
     @Test func clientIdlesWithoutServer() async {
         await #expect(processExitsWith: .success) {
-            try await IdleCost.measure(["127.0.0.1:1", "127.0.0.1:1,127.0.0.2:1", "nosuch.invalid:2181"], [])
+            // Measure one client at a time, because the sum of their retries is near the limit on a slow machine.
+            for servers in ["127.0.0.1:1", "127.0.0.1:1,127.0.0.2:1", "nosuch.invalid:2181"] {
+                try await IdleCost.measure([servers], [])
+            }
         }
     }
 
     @Test func clientIdlesWithoutHandshakeResponse() async {
         await #expect(processExitsWith: .success) {
-            try await IdleCost.measure([], [.silent, .closesImmediately, .tls, .redis])
+            for peer: FakePeer.Behaviour in [.silent, .closesImmediately, .tls, .redis] {
+                try await IdleCost.measure([], [peer])
+            }
         }
     }
 

@@ -9,6 +9,13 @@ enum OwnProcess {
         return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
     }
 
+    /// How often the threads of this process have gone to sleep.
+    static var sleepCount: Int {
+        var usage = rusage()
+        getrusage(RUSAGE_SELF.rawValue, &usage)
+        return usage.ru_nvcsw
+    }
+
     /// The names of the threads.
     static var threads: [String] {
         entries(of: "/proc/self/task").map { firstLine(of: "/proc/self/task/\($0)/comm") ?? "" }.sorted()
