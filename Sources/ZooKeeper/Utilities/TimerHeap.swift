@@ -1,6 +1,10 @@
 /// A min-heap of values ordered by the instant at which they are due.
 struct TimerHeap<Value> {
-    struct Key: Hashable, Sendable { fileprivate let slot: UInt64 }
+    /// The number makes a key unique, because a caller can keep it until the slot's generation repeats.
+    struct Key: Hashable, Sendable {
+        fileprivate let slot: UInt64
+        fileprivate let number: UInt64
+    }
 
     private struct Entry {
         /// Attoseconds since ``Uptime/origin``, because comparing two durations is a call into the standard library.
@@ -14,7 +18,7 @@ struct TimerHeap<Value> {
 
     private var heap: [Entry] = []
     /// A heap entry with no value here was cancelled, and is discarded when it reaches the top.
-    private var values = SlotArray<Value>()
+    private var values = SlotArray<(value: Value, number: UInt64)>()
     private var nextNumber: UInt64 = 0
 
     init() {}
@@ -24,16 +28,16 @@ struct TimerHeap<Value> {
     var capacityInUse: Int { heap.count }
 
     mutating func insert(_ value: Value, due: Uptime) -> Key {
-        let slot = values.insert(value)
-        heap.append(Entry(due: (due - .origin).attoseconds, number: nextNumber, slot: slot))
+        let key = Key(slot: values.insert((value, nextNumber)), number: nextNumber)
+        heap.append(Entry(due: (due - .origin).attoseconds, number: key.number, slot: key.slot))
         nextNumber += 1
         siftUp(heap.count - 1)
-        return Key(slot: slot)
+        return key
     }
 
     @discardableResult
     mutating func remove(_ key: Key) -> Value? {
-        let value = values.remove(key.slot)
+        let value = values[key.slot]?.number == key.number ? values.remove(key.slot)?.value : nil
         // Most timers are cancelled, because most acquisitions do not time out. Compact the heap so that their entries
         // do not accumulate.
         if heap.count > 64, heap.count > 2 * values.count {
@@ -56,7 +60,7 @@ struct TimerHeap<Value> {
         guard let earliest, earliest <= now else { return nil }
         let slot = heap[0].slot
         removeTop()
-        return values.remove(slot)
+        return values.remove(slot)?.value
     }
 
     private mutating func removeTop() {

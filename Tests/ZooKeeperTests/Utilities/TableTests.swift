@@ -101,6 +101,18 @@ import ZooKeeperTestKit
 }
 
 @Suite struct TimerHeapTests {
+    /// A slot's generation repeats after 2^24 uses. A key from a second heap reproduces that without so many.
+    @Test func staleKeyDoesNotRemoveALaterValueWithTheSameSlotAndGeneration() {
+        var (heap, other) = (TimerHeap<Int>(), TimerHeap<Int>())
+        other.remove(other.insert(0, due: .origin))
+        let stale = other.insert(0, due: .origin)
+        let first = heap.insert(1, due: .origin)
+        _ = heap.insert(2, due: .origin)
+        heap.remove(first)
+        _ = heap.insert(3, due: .origin)
+        #expect(heap.remove(stale) == nil)
+    }
+
     @Test func valuesArePoppedInDeadlineOrder() {
         var heap = TimerHeap<Int>()
         var generator = SeededGenerator(seed: 3)
