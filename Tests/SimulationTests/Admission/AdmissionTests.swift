@@ -37,6 +37,9 @@ extension SimulationTests {
                     }
                 }
             }
+            for tasks in ["AB", "A B"].flatMap({ Self.choices(4, of: ["A", "a", "B", "@A", $0]) }) {
+                setups.append(.init(tasks: tasks, outerUnits: 8, avoidsLongQueues: true))
+            }
             let chosen = stride(from: 0, to: setups.count, by: Budget.isFull || Budget.minutes != nil ? 1 : 23).map {
                 setups[$0]
             }

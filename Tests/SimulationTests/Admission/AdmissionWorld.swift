@@ -17,6 +17,8 @@ struct AdmissionWorld {
         var lacksWatches = false
         var waitLimit = Int.max
         var removedLimitRule: WaitLimit.Rule?
+        /// Whether calls other than readers stay in the client behind two waiters, as they do behind 64 with `.v2`.
+        var avoidsLongQueues = false
     }
 
     private struct Call {
@@ -45,6 +47,7 @@ struct AdmissionWorld {
     private var queue: Queue
     private var limit: WaitLimit
     private let placeCount: Int
+    private let avoidsLongQueues: Bool
     /// The calls that have a place under the limit.
     private var placed: Set<Int> = []
     private var conditions = AdmissionConditions(now: .origin, sessionTimeout: .seconds(10))
@@ -64,6 +67,8 @@ struct AdmissionWorld {
         }
         (phases, tickets, blockers) = (calls.map { _ in .unstarted }, calls.map { _ in .max }, calls.map { _ in 0 })
         queue = Queue(limit: 32 * setup.nestedUnits * Self.unit, removedRule: rule)
+        avoidsLongQueues = setup.avoidsLongQueues
+        if avoidsLongQueues { queue.longQueueLength = 2 }
         (placeCount, limit) = (
             setup.waitLimit, WaitLimit(freePlaces: setup.waitLimit, removedRule: setup.removedLimitRule)
         )
@@ -123,7 +128,7 @@ struct AdmissionWorld {
         var demand = AdmissionDemand(
             kind: call.isClaim ? .claim : call.isShared ? .shared : .exclusive, path: NodePath(unchecked: "/lock"),
             bytes: call.bytes, caller: .init(depth: call.depth))
-        demand.locks = call.lockIDs
+        (demand.locks, demand.avoidsLongQueue) = (call.lockIDs, avoidsLongQueues && !call.isShared)
         let (ticket, verdict) = queue.request(demand, for: id, conditions)
         (tickets[id], phases[id]) = (ticket, .queued)
         return verdict == .admitted ? enter(id) : true

@@ -10,9 +10,6 @@ extension AdmissionQueue {
 
     enum Obstacle: Hashable { case room, lock(Int) }
 
-    /// Every entry lists its queue. A queue with this many of the session's waiters is therefore refilled in batches.
-    static var longQueueLength: Int { 64 }
-
     mutating func obstacle(for call: Call, _ conditions: AdmissionConditions) -> Obstacle? {
         let hasRoom = hasRoom(for: call, conditions)
         // A shortage is examined after every release, which must not visit all locks of a large call.
@@ -42,7 +39,7 @@ extension AdmissionQueue {
             conditions.watchedBytes + 3 * enteringBytes >= Session.watchBudget / 100 * 85
             && 3 * waitingBytes >= Session.watchBudget / 16
         if lacksWatches || waitingBytes >= limit / 2 || passes(call) { return true }
-        if call.demand.avoidsLongQueue, lock.waiters >= Self.longQueueLength, lock.exclusive + lock.blocked > 0 {
+        if call.demand.avoidsLongQueue, lock.waiters >= longQueueLength, lock.exclusive + lock.blocked > 0 {
             return true
         }
         // Eight waiters keep a lock in use. More would only lengthen every listing, and then expire in the queue.

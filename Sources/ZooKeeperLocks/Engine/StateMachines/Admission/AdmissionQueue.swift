@@ -53,6 +53,8 @@ struct AdmissionQueue<Waiter> {
     let limit: Int
     /// Set only by the simulation, which must detect that the rule is missing.
     var removedRule: Rule?
+    /// Every entry lists its queue. A queue with this many of the session's waiters is therefore refilled in batches.
+    var longQueueLength = 64
     var calls = SlotArray<Call>()
     var lines = Lines()
     var shortage: Shortage?
@@ -175,13 +177,14 @@ struct AdmissionQueue<Waiter> {
         (enteringBytes, waitingBytes) = (enteringBytes + entering * bytes, waitingBytes + waiting * bytes)
         let (isExclusive, avoidsLongQueue) = (call.demand.kind == .exclusive, call.demand.avoidsLongQueue)
         let expired = timeout.flatMap { waiting < 0 && $0.end <= conditions.now ? $0.length : nil }
+        let longQueueLength = longQueueLength
         func update(_ entry: inout Contenders?, hasLine: Bool) -> Bool {
             var lock = entry ?? Contenders()
             (lock.count, lock.waiters) = (lock.count + admitted, lock.waiters + waiting)
             lock.blocked += waiting - entering
             if isExclusive { lock.exclusive += admitted }
             // A queue that the calls keep from growing counts as long until half of it has left.
-            let isLong = lock.waiters >= Self.longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
+            let isLong = lock.waiters >= longQueueLength / (avoidsLongQueue && hasLine ? 2 : 1)
             lock.expiredTimeout = isLong ? expired ?? lock.expiredTimeout : hasLine ? lock.expiredTimeout : nil
             entry = lock.count > 0 || lock.expiredTimeout != nil ? lock : nil
             return hasLine && !isLong
