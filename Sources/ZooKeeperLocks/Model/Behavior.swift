@@ -18,6 +18,10 @@ struct Behavior {
 
     /// Like ``timeout(_:)``, for a batch claim, which never waits for other workers and has no timeout of zero.
     func claimTimeout(_ timeout: Duration?, on path: NodePath) throws(LockError) -> Duration? {
+        if let timeout, timeout <= .zero, isV1 {
+            let detail = "timeout must be greater than zero, but is \(timeout)"
+            throw .session(ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail))
+        }
         let waitsOnlyForFailover = self.timeout(timeout) == .zero || timeout == nil && !client.isServerResponding
         guard waitsOnlyForFailover, !isV1 else { return timeout }
         let limit = responseLimit

@@ -119,8 +119,8 @@ public struct BatchClaim: Sendable {
     public func claim(
         _ items: [String], upTo count: Int, timeout: Duration? = nil, file: String = #fileID, line: Int = #line
     ) async throws(LockError) -> ClaimedBatch {
+        if let error = validationError(items, count) { throw .session(error) }
         let timeout = try client.behavior.claimTimeout(timeout, on: path)
-        if let error = validationError(items, count, timeout) { throw .session(error) }
         let place = try WaitingPlace.take(for: .batchClaim, at: path, on: client, metrics: metrics)
         defer { place?.leave() }
         let limit = (timeout ?? client.configuration.requestTimeout).bounded
@@ -228,16 +228,13 @@ public struct BatchClaim: Sendable {
 
     // MARK: Validation
 
-    private func validationError(_ items: [String], _ count: Int, _ timeout: Duration?) -> ZooKeeperError? {
+    private func validationError(_ items: [String], _ count: Int) -> ZooKeeperError? {
         func invalidArgument(_ detail: String) -> ZooKeeperError {
             ZooKeeperError(.invalidArgument, operation: "batch claim", path: path, detail: detail)
         }
         if let error = Owner.labelError(currentLabel, operation: "batch claim", path: path) { return error }
         guard count >= 0 else {
             return invalidArgument("the number of items to claim must not be negative, but is \(count)")
-        }
-        if let timeout, timeout <= .zero {
-            return invalidArgument("timeout must be greater than zero, but is \(timeout)")
         }
         var seen: Set<NodePath> = []
         for (index, item) in items.enumerated() {

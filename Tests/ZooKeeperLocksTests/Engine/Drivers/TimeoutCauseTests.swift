@@ -135,6 +135,10 @@ import ZooKeeperTestKit
                 #expect(error?.category == .unavailable)
                 #expect(client.behavior.responseLimit <= .milliseconds(100))
             }
+            let mistake = await #expect(throws: LockError.self) {
+                try await client.batchClaim("/rows").claim(["a/b"], upTo: 1)
+            }
+            #expect(mistake?.category == .invalidUse)
             // Only the first call has a request pending. More would fill the queues when the servers are back.
             #expect(client.keeper.currentSession?.services.admission.state.withLock { $0.queue.calls.count } == 1)
             try await ensemble.reconnect(client)

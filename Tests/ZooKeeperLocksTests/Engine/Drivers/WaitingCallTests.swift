@@ -106,6 +106,72 @@ import ZooKeeperTestKit
         }
     }
 
+    /// Timeouts and cancellations race with admission, with grants and with the expiry of sessions.
+    @Test(arguments: [ZooKeeperClient.BehaviorVersion.v1, .v2])
+    func interruptedCallsLeaveNoPlaceRoomOrZnodeBehind(version: ZooKeeperClient.BehaviorVersion) async throws {
+        let ensemble = MemoryEnsemble(tickTime: .seconds(30))
+        try await ensemble.with(configuration(limit: 400, version)) { client in
+            let strict = try client.keyedLock("/strict")
+            let turns = try client.keyedLock("/turns", options: .init(fairness: .perProcess(maxConsecutive: 4)))
+            for round in 0..<6 {
+                _ = await first(of: client.states) { $0 == .connected }
+                let session = client.sessionID
+                let calls = (0..<300).map { number in
+                    Task.detached {
+                        let timeout = number % 3 == 0 ? .milliseconds(number % 50) : long
+                        try await (number % 5 == 0 ? turns : strict).withLock("\(number % 2)", timeout: timeout) { _ in
+                        }
+                    }
+                }
+                for number in stride(from: 1, to: calls.count, by: 3) { calls[number].cancel() }
+                if round % 2 == 0 {
+                    try await ensemble.expireSession(of: client)
+                    try await waitUntil { client.sessionID != session && client.state == .connected }
+                }
+                for (number, call) in calls.enumerated() {
+                    guard case .failure(let error) = await call.result, number % 3 == 2 else { continue }
+                    #expect((error as? LockError)?.category == .lost && round % 2 == 0, "\(error)")
+                }
+            }
+            let admission = try #require(client.currentSession).services.admission
+            try await waitUntil { !client.hasContenders && admission.state.withLock { $0.queue.calls.count } == 0 }
+            let places = try (0..<400).map {
+                try WaitingPlace.take(for: .lock, at: NodePath("/\($0)"), depth: 0, on: client)
+            }
+            for place in places { place?.leave() }
+            for key in ["0", "1"] { try await strict.withLock(key) { _ in try await turns.withLock(key) { _ in } } }
+        }
+    }
+
+    @Test func endedCallDoesNotRetryTheDeleteOfAnOrphan() async throws {
+        try await InterceptedEnsemble().with { client, interceptor in
+            let lock = try client.lock("/lock")
+            let node = try await lock.withLock { $0.node }
+            try #require(client.currentSession).services.orphans.add(String(node.name), at: lock.path)
+            let deletes = Recorder<Bool>()
+            interceptor.setRule { request in
+                if request.deletes(node) { deletes.append(true) }
+                return .forward
+            }
+            let ticket = LockTicket(lock.queue, try WaitPlan(lock.queue, timeout: nil), onPosition: nil)
+            ticket.end()
+            ticket.requestAdmission()
+            try await client.checkReadiness(timeout: long)
+            #expect(deletes.all.isEmpty)
+            try await lock.withLock { _ in }
+            #expect(deletes.all.count == 1)
+        }
+    }
+
+    @Test(.toleratesSchedulingDelay(upTo: .milliseconds(500))) func placesAreScarceJustAfterARejection() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
+            try await whileACallWaits(on: client) {
+                await #expect(throws: LockError.self) { try await client.lock("/lock").acquire() }
+                #expect(WaitingPlace.areScarce(on: client))
+            }
+        }
+    }
+
     @Test func rejectedRunOnceDoesNotReadItsResult() async throws {
         try await InterceptedEnsemble().with(configuration(limit: 1)) { client, interceptor in
             let once = try client.runOnce("/once")
@@ -154,6 +220,25 @@ import ZooKeeperTestKit
                     }
                 }
                 #expect(try await client.children("/hot").count == (crowd == .writers ? 65 : 81))
+                await held.release()
+                try await group.waitForAll()
+            }
+        }
+    }
+
+    @Test func timedRequestsForPermitsStayOutOfALongQueueInVersion2() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: nil)) { client, _ in
+            let semaphore = try client.semaphore("/hot", permits: 1)
+            let held = try await semaphore.acquire()
+            let admission = try #require(client.currentSession).services.admission
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for count in 1...70 {
+                    group.addTask { try await semaphore.withPermits(1, timeout: long) { _ in } }
+                    try await waitUntil {
+                        admission.state.withLock { $0.queue.calls.count == count + 1 && $0.queue.window.inFlight == 0 }
+                    }
+                }
+                #expect(admission.state.withLock { $0.queue.queuedCount } == 6)
                 await held.release()
                 try await group.waitForAll()
             }

@@ -97,7 +97,9 @@ final class LockTicket: CallWait, AdmissionWaiter {
 
     private func requestAdmission(in session: Session) {
         let services = session.services
-        if let (path, name) = blockingOrphan(in: services) { return remove(name, at: path, in: session) }
+        if let (path, name) = blockingOrphan(in: services), !state.withLock({ $0.isEnded }) {
+            return remove(name, at: path, in: session)
+        }
         var demand = demand(in: session)
         // Hold the mutex, so that the reservation is stored before another thread can admit or end the call.
         let start = state.withLock { state -> AdmissionDriver.Start? in
