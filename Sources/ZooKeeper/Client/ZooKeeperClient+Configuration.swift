@@ -9,7 +9,7 @@ extension ZooKeeperClient {
         /// The chroot znode must already exist. Use ``ZooKeeperClient/createRoot(_:acl:)`` to create it.
         public var servers: String
 
-        /// How the client and its locks report cancellation, loss and outages. Use `.v2` in a new application.
+        /// Which version of its behaviour the client uses. Choose `.v2` in a new application.
         public var behaviorVersion = BehaviorVersion.v1
 
         /// Whether the client also uses the members that `/zookeeper/config` lists, so that it stays connected when a

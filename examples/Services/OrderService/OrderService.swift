@@ -45,6 +45,7 @@ import ZooKeeperLocks
         let logger = Logger.errorsOnly("order-service")
         var configuration = settings
         configuration.behaviorVersion = .v2
+        configuration.maximumWaitingCalls = 1_000
         let client = try ZooKeeperClient(configuration)
         let products = try client.keyedLock("/shop/products", options: .init(maximumHold: .seconds(60)))
         let shop = Shop(products: products, store: store, payments: payments)
