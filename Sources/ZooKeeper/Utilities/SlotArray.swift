@@ -40,10 +40,8 @@
     /// Removes and returns the value, if the key is still valid.
     @inlinable package mutating func remove(_ key: UInt64) -> Value? {
         guard let index = index(of: key), slots[index].value != nil else { return nil }
-        var value: Value?
-        swap(&value, &slots[index].value)
         release(index)
-        return value
+        return slots[index].value.take()
     }
 
     @inlinable package subscript(key: UInt64) -> Value? {

@@ -1,9 +1,9 @@
 /// A min-heap of values ordered by the instant at which they are due.
 struct TimerHeap<Value> {
-    /// The number makes a key unique, because a caller can keep it until the slot's generation repeats.
+    /// The number is needed because a caller can keep a key until the slot's generation repeats.
     struct Key: Hashable, Sendable {
         fileprivate let slot: UInt64
-        fileprivate let number: UInt64
+        fileprivate let number: UInt32
     }
 
     private struct Entry {
@@ -18,7 +18,7 @@ struct TimerHeap<Value> {
 
     private var heap: [Entry] = []
     /// A heap entry with no value here was cancelled, and is discarded when it reaches the top.
-    private var values = SlotArray<(value: Value, number: UInt64)>()
+    private var values = SlotArray<(value: Value, number: UInt32)>()
     private var nextNumber: UInt64 = 0
 
     init() {}
@@ -28,11 +28,12 @@ struct TimerHeap<Value> {
     var capacityInUse: Int { heap.count }
 
     mutating func insert(_ value: Value, due: Uptime) -> Key {
-        let key = Key(slot: values.insert((value, nextNumber)), number: nextNumber)
-        heap.append(Entry(due: (due - .origin).attoseconds, number: key.number, slot: key.slot))
+        let number = UInt32(truncatingIfNeeded: nextNumber)
+        let slot = values.insert((value, number))
+        heap.append(Entry(due: (due - .origin).attoseconds, number: nextNumber, slot: slot))
         nextNumber += 1
         siftUp(heap.count - 1)
-        return key
+        return Key(slot: slot, number: number)
     }
 
     @discardableResult

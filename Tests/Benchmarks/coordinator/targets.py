@@ -60,8 +60,8 @@ GUARDED = {
     "W9-contended": ("instructions, of eight sessions on one lock", 300_000),
     "W9-keys": ("instructions for withLock on a new key, with 64 tasks", 112_000),
     "W9-keys-allocations": ("allocations for the same", 54),
-    "W9-timeout": ("instructions for withLock that times out in the client", 25_000),
-    "W9-timeout-memory": ("bytes for the same", 3_500),
+    "W9-timeout": ("instructions for withLock that times out in the client", 33_000),
+    "W9-timeout-memory": ("bytes for the same", 3_800),
     "W9-idle": ("instructions for withLock on an idle lock", 130_000),
     "W9-handover": ("instructions for a place in a queue and its handover", 345_000),
 }

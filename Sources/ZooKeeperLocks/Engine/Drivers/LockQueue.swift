@@ -110,7 +110,7 @@ final class LockQueue: Sendable {
             observed?.ended(with: error, timeout: timeout)
             throw error
         }
-        let ticket = LockTicket(queue, queues: queues, plan, observed: observed, onPosition: onPosition)
+        let ticket = LockTicket(queue, queues: queues, consume plan, observed: observed, onPosition: onPosition)
         ticket.start()
         return ticket
     }

@@ -43,12 +43,12 @@ final class LockTicket: CallWait, AdmissionWaiter {
     private let state: Locked<State>
 
     init(
-        _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: WaitPlan, observed: ObservedWait? = nil,
+        _ lockQueue: LockQueue, queues: Queues? = nil, _ plan: consuming WaitPlan, observed: ObservedWait? = nil,
         onPosition: (@Sendable (QueuePosition) -> Void)?
     ) {
         state = Locked(State(depth: plan.caller.depth))
         (self.lockQueue, self.queues, self.observed) = (lockQueue, queues, observed)
-        self.plan = plan
+        self.plan = consume plan
         self.onPosition = onPosition
     }
 
@@ -116,11 +116,10 @@ final class LockTicket: CallWait, AdmissionWaiter {
         // Readers are granted the lock together, so limiting them would leave most behind the next writer.
         var demand = AdmissionDemand(
             kind: lockQueue.policy.isExclusive ? .exclusive : .shared, path: lockQueue.path,
-            parentHash: lockQueue.parentHash, bytes: 0, waits: !plan.onlyIfAvailable,
+            parentHash: lockQueue.parentHash, waits: !plan.onlyIfAvailable,
             goesFirst: lockQueue.configuration.recipe.isLongRunning,
             avoidsLongQueue: plan.limit != nil && client.behavior.avoidsLongQueues && lockQueue.policy.claim != .read,
-            timeout: plan.limit,
-            caller: plan.caller)
+            bytes: 0, timeout: plan.limit, caller: plan.caller)
         let (count, nameLength) = (queues?.paths.count ?? 1, ContenderName.maximumLength(for: lockQueue.policy.claim))
         for queue in 0..<count {
             demand.locks.add(queues?.paths[queue].hashValue ?? lockQueue.pathHash)

@@ -25,18 +25,19 @@ struct AdmissionDemand: Sendable {
     var path: NodePath
     /// The hash of that path's parent, if it is already known.
     var parentHash: Int?
-    /// The hash of each queue's path. A collision only makes two locks share their lines.
-    var locks = InlineBag<Int>()
-    /// The total size of the call's ephemeral znodes; see `Session.ephemeralSize(of:)`.
-    var bytes: Int
-    /// The share of the ``EntryWindow`` that the entry takes.
-    var weight = 1
+    // Each waiting call stores this value, so the flags fill the padding of the optional above.
     /// Whether the call waits for room instead of failing.
     var waits = true
     /// Set for jobs and elections, which make few calls and must not wait for a backlog.
     var goesFirst = false
     /// Whether the call stays in the client while its queue is long, although no call has expired yet.
     var avoidsLongQueue = false
+    /// The hash of each queue's path. A collision only makes two locks share their lines.
+    var locks = InlineBag<Int>()
+    /// The total size of the call's ephemeral znodes; see `Session.ephemeralSize(of:)`.
+    var bytes: Int
+    /// The share of the ``EntryWindow`` that the entry takes.
+    var weight = 1
     var timeout: Timeout?
     var caller = Caller()
 }

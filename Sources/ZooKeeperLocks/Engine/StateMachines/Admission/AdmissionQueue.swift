@@ -22,10 +22,10 @@ struct AdmissionQueue<Waiter> {
         var moves = 0
         /// The lock for which the call most recently had to stay in the client.
         var awaitedLock: Int?
-        /// The number of the session's contenders that the call found ahead of it on arrival.
-        var contendersAhead = 0
         var isLate = false
         var hasPassed = false
+        /// The number of the session's contenders that the call found ahead of it on arrival.
+        var contendersAhead = 0
         /// The time of arrival, and later that of admission.
         var since: Uptime
         /// The part of the reservation that a claim has used.
@@ -80,7 +80,7 @@ struct AdmissionQueue<Waiter> {
         _ demand: consuming AdmissionDemand, for waiter: Waiter, mayOvertake: Bool = true,
         _ conditions: AdmissionConditions
     ) -> (ticket: Ticket, verdict: Verdict) {
-        var call = Call(demand: demand, since: conditions.now)
+        var call = Call(demand: consume demand, since: conditions.now)
         call.contendersAhead = contenders(aheadOf: call)
         if mayOvertake, queuedCount == 0, window.hasRoom, obstacle(for: call, conditions) == nil {
             count(&call, as: .entering, conditions)

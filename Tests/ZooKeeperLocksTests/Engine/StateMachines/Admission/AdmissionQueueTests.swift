@@ -17,8 +17,8 @@ import Testing
             kind: AdmissionDemand.Kind = .exclusive, goesFirst: Bool = false
         ) {
             var demand = AdmissionDemand(
-                kind: kind, path: NodePath(unchecked: "/" + (lock ?? "\(call)")), bytes: bytes, waits: waits,
-                goesFirst: goesFirst,
+                kind: kind, path: NodePath(unchecked: "/" + (lock ?? "\(call)")), waits: waits, goesFirst: goesFirst,
+                bytes: bytes,
                 timeout: timeout.map { ($0, conditions.now + $0) }, caller: .init(depth: depth))
             demand.locks.add(demand.path.hashValue)
             let (ticket, verdict) = queue.request(demand, for: call, conditions)
