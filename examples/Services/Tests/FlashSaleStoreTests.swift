@@ -9,7 +9,9 @@ import Testing
         // The store does not connect to the servers.
         try await ExampleEnvironment.with(servers: "localhost:2181") { environment in
             try Store.prepare(
-                Sale(environment: environment, pieces: 3, shelves: 1, usesLock: false, check: 0, reservation: 1))
+                Sale(
+                    environment: environment, pieces: 3, shelves: 1, usesLock: false, check: 0, reservation: 1,
+                    waitingLimit: 200))
             let store = Store(database: try environment.openDatabase())
             for (key, seconds, left) in [("expired", -1.0, 2), ("current", 3600, 1)] {
                 let order = Store.Order(
