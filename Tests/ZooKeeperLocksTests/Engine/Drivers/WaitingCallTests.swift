@@ -71,6 +71,21 @@ import ZooKeeperTestKit
         }
     }
 
+    @Test func waitingReadersLeaveAPlaceForAWriter() async throws {
+        try await InterceptedEnsemble().with(configuration(limit: 10)) { client, _ in
+            let lock = try client.readWriteLock("/prices")
+            let held = try await lock.writeLock.acquire()
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<6 { group.addTask { try await lock.readLock.withLock { _ in } } }
+                let rejected = await group.nextResult()
+                #expect(throws: LockError.self) { try rejected?.get() }
+                #expect(try await lock.writeLock.tryAcquire() == nil)
+                await held.release()
+                try await group.waitForAll()
+            }
+        }
+    }
+
     @Test func nestedCallsJobsAndElectionsAreExempt() async throws {
         try await InterceptedEnsemble().with(configuration(limit: 1)) { client, _ in
             let outer = try await client.lock("/outer").acquire()

@@ -14,9 +14,9 @@ final class WaitingPlace: Sendable {
 
         init(count: Int) {
             limit = Locked(WaitLimit(freePlaces: count))
-            let ending = "maximumWaitingCalls, which is \(count); retry later, and check for overload or an outage"
-            clientIsFull = "this client's waiting lock calls have reached \(ending)"
-            lockIsFull = "too many calls wait for this lock, which gets at most half of \(ending)"
+            let ending = "(maximumWaitingCalls is \(count)); retry later, and check for overload or an outage"
+            clientIsFull = "too many lock calls wait in this client \(ending)"
+            lockIsFull = "the calls for this lock have taken half of the places that other locks leave free \(ending)"
         }
     }
 
@@ -44,7 +44,12 @@ final class WaitingPlace: Sendable {
     ) throws(LockError) -> WaitingPlace? {
         guard let places = places(of: client) else { return nil }
         var locks = InlineBag<Int>()
-        if let paths { for path in paths { locks.add(path.hashValue) } } else { locks.add(path.hashValue) }
+        if let paths {
+            for path in paths { locks.add(path.hashValue) }
+        } else {
+            // Readers count as another lock, because a crowd of them would otherwise get every writer rejected.
+            locks.add(recipe == .readLock ? ~path.hashValue : path.hashValue)
+        }
         var (path, detail) = (path, places.clientIsFull)
         switch places.limit.withLock({ $0.enter(locks, depth: depth, isLongRunning: recipe.isLongRunning) }) {
         case .accepted: return WaitingPlace(places, locks)
