@@ -16,7 +16,7 @@ struct CaptureWorker: Service {
                     do {
                         try await lock.withLock { _ in try await capturePayments() }
                     } catch {
-                        if error is CancellationError { throw error }
+                        if Task.isCancelled || Task.isShuttingDownGracefully { return }
                         logger.warning("will retry: \(error)")
                     }
                     try await Task.sleep(for: .seconds(1))
