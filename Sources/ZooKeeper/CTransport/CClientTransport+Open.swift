@@ -18,7 +18,7 @@ extension CClientTransport {
         let failure = handle.withLock { handle -> ZooKeeperError? in
             handle.loopNumber = number
             let pointer: OpaquePointer
-            switch Self.naming(threadsOf: number, { makeHandle(timeout: timeout) }) {
+            switch makeHandle(timeout: timeout) {
             case .success(let created): pointer = created
             case .failure(let error): return error
             }

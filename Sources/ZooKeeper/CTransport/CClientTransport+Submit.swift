@@ -133,6 +133,8 @@ extension CClientTransport {
             let status = credential.data.withCBytes { bytes, count in
                 c.zoo_add_auth(pointer, credential.scheme, bytes, count, Callbacks.done, context)
             }
+            // Only Debian's build sends the credential by itself (ZOOKEEPER-770).
+            wakeSender()
             // The connection was lost. The C client keeps the credential and completes the request after it reconnects.
             return status == ZMARSHALLINGERROR.rawValue ? ZOK.rawValue : status
         case .commit(let operations):

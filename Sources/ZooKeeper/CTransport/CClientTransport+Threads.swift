@@ -8,28 +8,17 @@ import Locking
 extension CClientTransport {
     // MARK: The C client's threads
 
-    private static let threadName = "zk-c-"
-
-    /// The transport that owns the calling thread, or `nil` if this is not one of the C client's threads.
-    static var forCurrentThread: CClientTransport? {
-        let name = CurrentThread.name
-        guard name.hasPrefix(threadName), let number = UInt32(name.dropFirst(threadName.count)) else { return nil }
-        return EventLoop.shared.transport(number)
-    }
-
-    /// Runs `body`, and includes a transport's number in the name of every thread that it starts.
-    ///
-    /// The C client does not report which handle a log line belongs to, so the thread's name has to identify it.
-    static func naming<Result>(threadsOf number: UInt32, _ body: () -> Result) -> Result {
-        CurrentThread.namingNewThreads(threadName + "\(number)", body)
-    }
-
     /// Starts the two threads that the C client takes over when it creates the handle; see ``ReservedThread``.
     ///
     /// - Returns: `true` if both threads were started or none are needed.
     func reserveThreads() -> Bool {
         guard client.isThreaded else { return true }
-        let threads = (0..<2).compactMap { _ in ReservedThread() }
+        let threads = (0..<2).compactMap { _ in
+            ReservedThread { [inbox] in
+                CurrentThread.name = "zk-c"
+                inbox.adoptCurrentThread()
+            }
+        }
         inbox.reservedThreads.withLock { $0 = threads }
         return threads.count == 2
     }
@@ -41,6 +30,12 @@ extension CClientTransport {
             return threads
         }
         for thread in threads { thread.release() }
+    }
+
+    /// Makes the C client send the packets that it has queued. Call this under the handle's lock.
+    func wakeSender() {
+        guard client.isThreaded else { return inbox.alarm.set(to: .now) }
+        _ = write(inbox.wakeupPipe.withLock { $0 }, [0] as [UInt8], 1)
     }
 
     // MARK: Events

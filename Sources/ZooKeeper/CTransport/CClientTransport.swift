@@ -93,7 +93,6 @@ final class CClientTransport: NetworkTransport {
         inbox.loan.end()
         // Close outside the lock, because the call waits for the server. No other thread can reach the handle now.
         if let pointer { inbox.collect { _ = c.zookeeper_close(pointer) } }
-        // Remove the transport only now, because the C client's threads find their inbox through the event loop.
         if let loop { EventLoop.shared.remove(loop) }
         // Discard the remaining events, because the session notified its callers when it ended. Leave the events that
         // the event loop is currently delivering, which only the loop may access.

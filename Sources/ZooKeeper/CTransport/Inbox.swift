@@ -54,6 +54,8 @@ final class Inbox: @unchecked Sendable {
     let mailbox = Locked<[Event]>([])
     /// The threads reserved for the multi-threaded build while the handle is being created.
     let reservedThreads = Locked<[ReservedThread]>([])
+    /// The end of the pipe through which the multi-threaded build wakes its I/O thread. It closes with the handle.
+    let wakeupPipe = Locked<Int32>(-1)
 
     init(client: CClient, chroot: Chroot, log: LogSink) {
         (self.client, self.chroot, self.log) = (client, chroot, log)
@@ -114,15 +116,15 @@ final class Inbox: @unchecked Sendable {
     static var current: Inbox? {
         // The pointer is unretained. `collect` keeps the inbox alive during a call, and `CClientTransport.close()`
         // keeps it alive until the C client's threads have exited.
-        if let pointer = slot.pointer { return Unmanaged<Inbox>.fromOpaque(pointer).takeUnretainedValue() }
-        guard let inbox = CClientTransport.forCurrentThread?.inbox else { return nil }
-        slot.pointer = Unmanaged.passUnretained(inbox).toOpaque()
-        return inbox
+        slot.pointer.map { Unmanaged<Inbox>.fromOpaque($0).takeUnretainedValue() }
     }
+
+    /// Routes every callback on the calling thread to this inbox.
+    func adoptCurrentThread() { Self.slot.pointer = Unmanaged.passUnretained(self).toOpaque() }
 
     /// Runs a call into the C client, and routes every callback on this thread to this inbox until it returns.
     func collect<Result>(_ call: () -> Result) -> Result {
-        Self.slot.pointer = Unmanaged.passUnretained(self).toOpaque()
+        adoptCurrentThread()
         defer {
             Self.slot.pointer = nil
             withExtendedLifetime(self) {}

@@ -4,6 +4,17 @@ import ZooKeeper
 import ZooKeeperTestKit
 
 @Suite(.startsServers) struct CredentialOrderTests {
+    /// Apache's build of the C client only queues a credential. In this session, it pings only every 20 s.
+    @Test func credentialIsSentWithoutWaitingForAPing() async throws {
+        try await TestServer.withLongSessions { _, configuration in
+            var configuration = configuration
+            configuration.requestTimeout = .seconds(10)
+            try await ZooKeeperClient.with(configuration) { client in
+                for user in 0..<5 { try await client.authenticate(.digest(user: "\(user)", password: "secret")) }
+            }
+        }
+    }
+
     /// The C client queues a credential packet ahead of all unsent data, which could place it in the middle of a
     /// partially sent write.
     @Test func credentialDoesNotCorruptPartiallySentWrite() async throws {

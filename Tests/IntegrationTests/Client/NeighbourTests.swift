@@ -3,9 +3,10 @@ import Glibc
 import Subprocess
 import TestSupport
 import Testing
-import ZooKeeper
 import ZooKeeperLocks
 import ZooKeeperTestKit
+
+@testable import ZooKeeper
 
 /// Coexistence with another library in the same process that uses the C client directly and loads its multi-threaded
 /// build with globally visible symbols.
@@ -28,6 +29,33 @@ struct NeighbourTests {
                     _ = try await client.exists(.root)
                     let neighbour = try await Neighbour()
                     try await Neighbour.shareTheProcess(servers, neighbour, neighbour.open(servers))
+                    _ = try await client.exists(.root)
+                }
+            }
+        }
+    }
+
+    private static let forwardedSockets = Counter()
+
+    /// Imitates another copy of this package, which redirects the same imports and gives its threads the same names.
+    @Test(.needsCClient("only the C transport redirects imports"))
+    func otherHandlesKeepUsingAnEarlierRedirection() async {
+        await #expect(processExitsWith: .success) {
+            let name = SharedLibrary.cClientNames.multiThreaded
+            setenv("ZOOKEEPER_C_CLIENT", name, 1)
+            let counting: @convention(c) (Int32, Int32, Int32) -> Int32 = {
+                NeighbourTests.forwardedSockets.add()
+                return socket($0, $1, $2)
+            }
+            try SharedLibrary(name, prefersOwnSymbols: false)
+                .redirect("socket", to: unsafeBitCast(counting, to: UnsafeRawPointer.self))
+            try await Neighbour.withServers { servers in
+                try await ZooKeeperClient.with(.quiet(servers)) { client in
+                    #expect(NeighbourTests.forwardedSockets.value == 0)
+                    let neighbour = try await Neighbour()
+                    CurrentThread.name = "zk-c"
+                    try await Neighbour.shareTheProcess(servers, neighbour, neighbour.open(servers))
+                    #expect(NeighbourTests.forwardedSockets.value > 0)
                     _ = try await client.exists(.root)
                 }
             }

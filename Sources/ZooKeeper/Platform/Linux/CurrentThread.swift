@@ -9,16 +9,6 @@ enum CurrentThread {
         set { czk_name_thread(newValue) }
     }
 
-    /// Runs `body`, and gives `name` to every thread that it starts.
-    ///
-    /// A new thread inherits the name of its creator, so this renames the calling thread until `body` returns.
-    static func namingNewThreads<Result>(_ name: String, _ body: () -> Result) -> Result {
-        let original = rawName
-        czk_name_thread(name)
-        defer { czk_name_thread(original) }
-        return body()
-    }
-
     private static var rawName: [CChar] {
         var name = [CChar](repeating: 0, count: 16)
         czk_thread_name(&name)

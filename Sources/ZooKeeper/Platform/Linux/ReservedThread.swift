@@ -10,16 +10,22 @@ struct ReservedThread: Sendable {
 
     /// `@unchecked Sendable`: `work` is written before `isReady` is opened, and read after that.
     private final class Job: @unchecked Sendable {
+        let prepare: @Sendable () -> Void
         let isReady = Latch()
         var work: (routine: Routine, argument: UnsafeMutableRawPointer?)?
+
+        init(prepare: @escaping @Sendable () -> Void) { self.prepare = prepare }
     }
 
     let id: pthread_t
-    private let job = Job()
+    private let job: Job
 
     /// Starts the thread, or returns `nil` if the process cannot start another. Call either ``run(_:_:)`` or
     /// ``release()`` exactly once.
-    init?() {
+    ///
+    /// - Parameter prepare: Runs on the new thread before anything else.
+    init?(prepare: @escaping @Sendable () -> Void) {
+        job = Job(prepare: prepare)
         // The new thread takes ownership of this reference.
         let context = Unmanaged.passRetained(job)
         var id = pthread_t()
@@ -28,6 +34,7 @@ struct ReservedThread: Sendable {
             { context in
                 guard let context else { return nil }
                 let job = Unmanaged<Job>.fromOpaque(context).takeRetainedValue()
+                job.prepare()
                 job.isReady.wait()
                 return job.work.flatMap { $0.routine($0.argument) }
             }, context.toOpaque())

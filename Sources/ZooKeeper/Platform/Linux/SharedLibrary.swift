@@ -26,8 +26,13 @@ struct SharedLibrary {
     func exports(_ symbol: String) -> Bool { dlsym(handle, symbol) != nil }
 
     /// Makes this library call `replacement` instead of the imported function `symbol`. Other code is not affected.
-    func redirect(_ symbol: String, to replacement: UnsafeRawPointer) throws(LoadError) {
-        guard czk_redirect(handle, symbol, replacement) else {
+    ///
+    /// - Parameter previous: Receives the function that the library has called until now, before `replacement` can run.
+    func redirect(
+        _ symbol: String, to replacement: UnsafeRawPointer, previous: UnsafeMutablePointer<UnsafeRawPointer?>? = nil
+    ) throws(LoadError) {
+        if let previous, previous.pointee == nil { previous.pointee = UnsafeRawPointer(dlsym(nil, symbol)) }
+        guard czk_redirect(handle, symbol, replacement, previous) else {
             throw LoadError(
                 reason: "cannot redirect the library's calls of '\(symbol)', which it must import from libc")
         }
