@@ -7,6 +7,7 @@ extension SessionKeeper {
         var policy = FailoverPolicy(jitter: .random(in: 0..<1))
         var timer: TimerThread.ID?
         var probe: Session?
+        var share: SharedProbe?
         /// The number of probes that have been closed, which also identifies the current one.
         var probeCount = 0
         /// The server of the previous probe.
@@ -36,9 +37,10 @@ extension SessionKeeper {
                 let closed = failover.withLock { failover in
                     failover.lastProbed = probed
                     failover.probeCount += 1
-                    return failover.probe.take()
+                    failover.probe = nil
+                    return failover.share.take()
                 }
-                closed?.end(.closed)
+                closed?.leave()
             case .wait(let due): return scheduleStallCheck(at: due)
             }
         }
@@ -56,18 +58,22 @@ extension SessionKeeper {
     /// The probe also tries the session's own address, after the others. It may be a load balancer, or only the one
     /// connection may have stalled.
     private func openFailoverProbe(_ number: Int, limit: Duration, avoiding suspect: ServerTarget?) {
-        let known = currentSession?.transport.network?.targets ?? []
+        let network = currentSession?.transport.network
+        let known = network?.targets ?? []
         let targets = known.filter { $0 != suspect } + known.filter { $0 == suspect }
         // Behind a load balancer, it can take several attempts to reach another server.
         let limit = targets.count == 1 ? limit / 2 : limit
-        guard let probe = try? openTemporarySession(to: targets, urgentLimit: limit, observer: { _, _ in }) else {
-            return record(forProbe: number) { $0.recordProbeFailure() }
-        }
+        let key = SharedProbe.Key(
+            stalled: network?.connectedTarget, suspect: suspect, targets: Set(targets),
+            transport: configuration.transport, tls: configuration.tls, sasl: configuration.sasl,
+            credentials: core.withLock { $0.credentials })
+        let joined = SharedProbe.join(key) { try? openTemporarySession(to: targets, urgentLimit: limit) { _, _ in } }
+        guard let (share, probe) = joined else { return record(forProbe: number) { $0.recordProbeFailure() } }
         let isWanted = failover.withLock { failover in
-            if failover.probeCount == number { failover.probe = probe }
+            if failover.probeCount == number { (failover.probe, failover.share) = (probe, share) }
             return failover.probeCount == number
         }
-        guard isWanted else { return probe.end(.closed) }
+        guard isWanted else { return share.leave() }
         let (_, status) = probe.observe { [weak self] event in
             self?.record(forProbe: number) {
                 event == .connected(epoch: 1) ? $0.recordConnection() : $0.recordProbeFailure()
