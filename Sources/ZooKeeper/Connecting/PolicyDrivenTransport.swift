@@ -27,6 +27,7 @@ extension PolicyDrivenTransport {
 
     func leaveServer(because reason: Departure.Reason) { updatePolicy { $0.leave(because: reason) } }
     func failOver(to target: ServerTarget) { updatePolicy { $0.failOver(to: target, at: .now) } }
+    func setMayFillWindow(_ mayFill: Bool) { updatePolicy { $0.mayFillWindow = mayFill } }
     func suspendConnection() { updatePolicy { $0.suspend() } }
     func resumeConnection() { updatePolicy { $0.resume() } }
 

@@ -35,6 +35,9 @@ protocol NetworkTransport: Transport {
     /// Leaves a stalled connection for a server that is known to work.
     func failOver(to target: ServerTarget)
 
+    /// Records whether the pending requests are large enough to fill the receive window of a server that is not reading.
+    func setMayFillWindow(_ mayFill: Bool)
+
     /// Sends `request` to a numeric address outside the session, and blocks until the first bytes of the response have
     /// arrived; see `PortProbe`.
     func firstBytes(from address: String, after request: [UInt8]) -> [UInt8]?

@@ -46,7 +46,13 @@ struct RequestTable {
     var backlog = RequestBacklog()
     private var silenceStart = Uptime.origin
 
+    /// The total size of the requests.
+    private var size = 0
+
     var count: Int { slots.count }
+
+    /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
+    var mayFillWindow: Bool { size > 48 << 10 }
 
     /// The time since which requests have been pending without any response, or `nil` if none is pending.
     var unansweredSince: Uptime? { count > 0 ? silenceStart : nil }
@@ -65,6 +71,7 @@ struct RequestTable {
             _ = slots.remove(id.key)
             return false
         }
+        size += Int(entry.details.size)
         slots[id.key] = .waiting(entry)
         return true
     }
@@ -72,6 +79,7 @@ struct RequestTable {
     /// Adds a request that cannot be cancelled.
     mutating func insert(_ entry: Entry) -> RequestID {
         if count == 0 { silenceStart = entry.details.start }
+        size += Int(entry.details.size)
         return RequestID(key: slots.insert(.waiting(entry)))
     }
 
@@ -96,6 +104,7 @@ struct RequestTable {
     mutating func removeAbandoned(_ id: RequestID) -> WatchID? {
         guard case .abandoned(let details) = slots[id.key] else { return nil }
         _ = slots.remove(id.key)
+        size -= Int(details.size)
         backlog.remove(details.size)
         return details.watch
     }
@@ -114,8 +123,10 @@ struct RequestTable {
         switch slots.remove(id.key) {
         case .waiting(let entry):
             completion = entry.completion
+            size -= Int(entry.details.size)
             return entry.details
         case .abandoned(let details):
+            size -= Int(details.size)
             backlog.remove(details.size)
             return details.watch == nil ? nil : details
         case .reserved, .cancelled, nil: return nil
@@ -150,6 +161,7 @@ struct RequestTable {
             backlog.add(entry.details.size)
             slots[key] = .abandoned(entry.details)
         } else {
+            size -= Int(entry.details.size)
             _ = slots.remove(key)
         }
     }

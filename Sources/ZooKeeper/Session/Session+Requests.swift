@@ -56,9 +56,18 @@ extension Session {
         _ request: Request, _ id: RequestID, _ deadline: Uptime, _ isSent: Bool, _ core: inout Core
     ) -> Submission {
         armSweep(deadline, &core)
+        if !core.mayFillWindow { reportPendingSize(&core) }
         if isSent { return .sent(id, epoch: core.epoch) }
         core.parked.append((id, request))
         return .parked
+    }
+
+    /// Notifies the transport if the size of the pending requests has crossed its threshold. A decrease is checked only
+    /// with each renewal of the lease, so that a busy session causes few system calls.
+    func reportPendingSize(_ core: inout Core) {
+        guard core.mayFillWindow != core.requests.mayFillWindow else { return }
+        core.mayFillWindow.toggle()
+        transport.network?.setMayFillWindow(core.mayFillWindow)
     }
 
     /// Sends `request`, which the caller must already have validated, and waits for the response.

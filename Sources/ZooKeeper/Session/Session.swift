@@ -48,6 +48,8 @@ package final class Session: Sendable {
         /// The number of observers that delay a shutdown.
         var shutdownDelayCount = 0
         var sweep: (id: TimerThread.ID, due: Uptime)?
+        /// What the transport knows of ``RequestTable/mayFillWindow``.
+        var mayFillWindow = false
         var lease: LeaseRenewal
         var shutdown: Shutdown?
         var ephemerals: EphemeralLedger

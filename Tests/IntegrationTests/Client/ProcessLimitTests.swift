@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 import TestSupport
 import Testing
+import ZooKeeperTestKit
 
 @testable import ZooKeeper
 
@@ -25,25 +26,47 @@ import Testing
         }
     }
 
-    /// Without this timeout, a holder would not detect that its server's host has stopped responding until after its
-    /// lease has expired.
+    /// Without this timeout, a client that sends no heartbeats would wait for 2/3 of the session timeout.
     @Test func kernelDropsASilentConnectionOnceAnotherServerIsKnown() async {
         await #expect(processExitsWith: .success) {
             try await FakePeer.with(.handshake("accepts a session", timeout: 400_000)) { peer in
                 let alone = try await ProcessLimitTests.connectedSession(to: peer.connectString)
-                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [0])
+                #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [0])
                 alone.keeper.currentSession?.transport.network?.refreshTargets(
                     [ServerTarget("127.0.0.2:1")], pendingNames: [])
                 // The transport sets the option on its event loop.
-                while ProcessLimitTests.userTimeouts(towards: peer) == [0] {
+                while ProcessLimitTests.userTimeouts(toPort: peer.port) == [0] {
                     try await Task.sleep(for: .milliseconds(5))
                 }
-                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000])
+                #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000])
                 let other = try await ProcessLimitTests.connectedSession(to: "127.0.0.2:1,\(peer.connectString)")
-                #expect(ProcessLimitTests.userTimeouts(towards: peer) == [50_000, 50_000])
+                #expect(ProcessLimitTests.userTimeouts(toPort: peer.port) == [50_000, 50_000])
                 async let closing: Void = alone.close()
                 await other.close()
                 await closing
+            }
+        }
+    }
+
+    @Test func kernelTimeoutIsSuspendedOnlyWhileALargeRequestIsPending() async {
+        await #expect(processExitsWith: .success) {
+            try await TestServer.with { server in
+                let servers = "127.0.0.2:1,\(server.connectString)"
+                try await ZooKeeperClient.with(.quiet(servers, sessionTimeout: .seconds(8))) { client in
+                    // No event reports a change of the option.
+                    func waitForTimeout(_ milliseconds: Int32) async throws {
+                        while ProcessLimitTests.userTimeouts(toPort: server.port) != [milliseconds] {
+                            try await Task.sleep(for: .milliseconds(5))
+                        }
+                    }
+                    try await waitForTimeout(1000)
+                    try server.pause()
+                    async let write = client.create("/large", data: [UInt8](repeating: 1, count: 900_000))
+                    try await waitForTimeout(0)
+                    try server.resume()
+                    _ = try await write
+                    try await waitForTimeout(1000)
+                }
             }
         }
     }
@@ -146,8 +169,8 @@ import Testing
 
     private static var inheritable: Set<Int32> { Set((0..<1024).filter { fcntl($0, F_GETFD) == 0 }) }
 
-    private static func userTimeouts(towards peer: FakePeer) -> [Int32] {
-        (0..<1024).filter { port(of: $0, getpeername) == peer.port }.map { socket in
+    private static func userTimeouts(toPort target: Int) -> [Int32] {
+        (0..<1024).filter { port(of: $0, getpeername) == target }.map { socket in
             var (limit, length) = (Int32(-1), socklen_t(MemoryLayout<Int32>.size))
             getsockopt(socket, Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, &limit, &length)
             return limit

@@ -64,6 +64,8 @@ struct ConnectionPolicy: Sendable {
     var earliestDial = Uptime.origin
     /// How long a server has for its first response, or `nil` for a new session, on which no lease depends yet.
     var urgentLimit: Duration?
+    /// Whether the session has sent enough data to fill the receive window of a server that is not reading.
+    var mayFillWindow = false { didSet { updateUserTimeout() } }
     private var lastNumber: UInt32 = 0
     private var suspensionCount = 0
 
@@ -132,10 +134,12 @@ struct ConnectionPolicy: Sendable {
     }
 
     /// A machine that no longer acknowledges packets is left after 1/8 of the session timeout, if there is another.
+    /// This serves sessions without heartbeats, to which the ``FailoverPolicy`` does not apply. Linux would also count
+    /// the time for which the window of a healthy machine is closed.
     private mutating func updateUserTimeout() {
         guard let connection else { return }
         let hasAlternative = rotation.targets.contains { $0 != connection.target }
-        queuedActions.append(.setUserTimeout(hasAlternative ? sessionTimeout / 8 : .zero))
+        queuedActions.append(.setUserTimeout(hasAlternative && !mayFillWindow ? sessionTimeout / 8 : .zero))
     }
 
     /// Disconnects until a matching call of ``resume()``.

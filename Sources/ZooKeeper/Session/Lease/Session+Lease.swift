@@ -23,7 +23,7 @@ extension Session {
 
     /// Starts sending periodic heartbeats, which verify that both the session and `node` still exist.
     ///
-    /// Heartbeats are frequent enough to keep the lease valid while the session is connected: about six writes per
+    /// Heartbeats are frequent enough to keep the lease valid while the session is connected: about eight writes per
     /// session timeout.
     ///
     /// - Parameters:
@@ -77,6 +77,7 @@ extension Session {
         let (ended, request) = core.withLock { core -> ([@Sendable (GrantEndReason) -> Void], RenewalRequest?) in
             guard core.lease.timer?.number == timer else { return ([], nil) }
             core.lease.timer = nil
+            reportPendingSize(&core)
             let ended = core.lease.endExpiredGrants(at: now)
             let request = core.connectionStatus == .connected ? nextRenewalRequest(at: now, &core) : nil
             scheduleRenewal(&core)
