@@ -65,6 +65,15 @@ import ZooKeeperTestKit
         #expect(network.handshakes.count { $0 == "a:1" } == 1 && network.now <= 2740)
     }
 
+    @Test(arguments: Array(stride(from: 1000, through: 4000, by: 500)))
+    func newSessionDoesNotWaitForASilentLeaderAfterTheElection(end: Int) {
+        var network = VirtualNetwork([("a:1", .silent), ("b:1", .fails(.closed)), ("c:1", .fails(.closed))])
+        network.run(until: end)
+        (network.servers["b:1"], network.servers["c:1"]) = (.works(), .works())
+        network.run()
+        #expect(network.server != nil && network.now <= end + 2400)
+    }
+
     @Test func connectionsThatEndImmediatelyAreLimitedToTenASecond() {
         var network = VirtualNetwork([("a:1", .works()), ("b:1", .works())])
         for _ in 0..<3 {

@@ -51,7 +51,8 @@ extension ConnectionPolicy {
     private func handshakeLimit(for target: ServerTarget) -> Duration {
         let isRepeated = rotation.silenceCount(of: target) > 0
         // A new session has no lease to keep, and each handshake that it abandons leaves a session on the servers.
-        if isRepeated, urgentLimit == nil { return sessionTimeout }
+        // However, servers that fail in another way may be replacing this one as their leader.
+        if isRepeated, urgentLimit == nil, rotation.othersWereOnlySilent(besides: target) { return sessionTimeout }
         return (0..<min(rotation.silenceCount, isRepeated ? 20 : 1)).reduce(baseLimit) { limit, _ in limit * 3 / 2 }
     }
 

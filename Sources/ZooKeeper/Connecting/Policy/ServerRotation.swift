@@ -43,6 +43,10 @@ struct ServerRotation: Sendable {
 
     func silenceCount(of target: ServerTarget) -> Int { servers.first { $0.target == target }?.silenceCount ?? 0 }
 
+    func othersWereOnlySilent(besides target: ServerTarget) -> Bool {
+        servers.allSatisfy { $0.target == target || $0.failureCount == $0.silenceCount }
+    }
+
     mutating func update(_ target: ServerTarget, _ change: (inout Server) -> Void) {
         if let index = servers.firstIndex(where: { $0.target == target }) { change(&servers[index]) }
     }
