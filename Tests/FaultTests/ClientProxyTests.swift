@@ -72,7 +72,7 @@ extension FaultTests {
 
         /// The C client (3.8.0) re-registers its watches only when it next sends a packet, however late that is.
         @Test func `A watch is re-registered immediately after a reconnect`() async throws {
-            // The session sends a renewal request every 1/6 of this timeout.
+            // The session sends a renewal request about every 1/8 of this timeout.
             let timeout = Duration.seconds(9)
             try await withClients(sessionTimeout: timeout) { proxy, client, direct in
                 try await client.create(path)

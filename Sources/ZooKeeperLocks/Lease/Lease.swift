@@ -89,7 +89,7 @@ public final class Lease: Sendable {
 
     /// The instant until which the lock is guaranteed to be held.
     ///
-    /// While the client is connected, this instant is extended six times per session timeout. If the connection is
+    /// While the client is connected, this instant is extended with each heartbeat. If the connection is
     /// lost, the lease lasts for about another third of the session timeout. The body of a `withLock` call is cancelled
     /// one stop margin (`ZooKeeperClient.Configuration.stopMargin`) before the lease expires.
     ///

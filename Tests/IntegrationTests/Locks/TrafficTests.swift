@@ -61,9 +61,9 @@ struct TrafficTests {
             let grants = try await body(clients)
             let (after, elapsed) = (try await Counters(server), ContinuousClock.now - start)
             for client in clients { await client.close() }
-            // A session sends two quorum writes when it becomes the holder or next in line, then one every 1/6 of the
+            // A session sends two quorum writes when it becomes the holder or next in line, then one about every 1/8 of the
             // session timeout.
-            let heartbeats = Self.sessions * (3 + Int(elapsed / (Self.timeout / 6)))
+            let heartbeats = Self.sessions * (3 + Int(elapsed / (Self.timeout / 8)))
             return Traffic(
                 grants: grants, requests: after.requests - before.requests - heartbeats,
                 deletions: after.deletions - before.deletions, otherEvents: after.otherEvents - before.otherEvents,

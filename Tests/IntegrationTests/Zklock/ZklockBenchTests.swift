@@ -31,7 +31,7 @@ import ZooKeeperTestKit
     @Test func capacityIsReportedAsAClientCount() async throws {
         try await SharedServer.withRoot { configuration in
             let ended = try await Zklock(configuration)
-                .run(["bench", "--duration", "500ms", "--capacity", "--json", "--session-timeout", "6s"])
+                .run(["bench", "--duration", "500ms", "--capacity", "--json", "--session-timeout", "7700ms"])
             #expect(ended.status == 0, "\(ended.error)")
             let lines = try ended.output.split(separator: "\n").map {
                 try JSONDecoder().decode(Line.self, from: Data($0.utf8))
@@ -40,7 +40,7 @@ import ZooKeeperTestKit
             #expect(lines.prefix(3).allSatisfy { $0.p50Ms ?? 0 > 0 })
             // With this session timeout, each client sends one request per second.
             for line in lines.suffix(2) {
-                #expect(line.sessionTimeoutMs == 6000 && line.perSecond > 0 && line.clients == line.perSecond)
+                #expect(line.sessionTimeoutMs == 7700 && line.perSecond > 0 && line.clients == line.perSecond)
             }
             #expect(lines[4].grantsPerSecond == lines[4].perSecond / 2)
             let left = try await ZooKeeperClient.with(configuration) { try await $0.children(.root) }

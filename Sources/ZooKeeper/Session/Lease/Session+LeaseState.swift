@@ -2,7 +2,10 @@
 /// is due. The session's mutex protects all of these values.
 extension Session {
     /// The number of renewal requests per session timeout once the lease is fresh.
-    package static var renewalsPerTimeout: Int { 6 }
+    ///
+    /// A lease counts from a response that is at least 1/4 of the timeout old; see ``LeaseClock/relayAllowance``. Two
+    /// of these intervals only just exceed that, so hardly any of the lease is wasted.
+    package static var renewalsPerTimeout: Double { 7.7 }
 
     package struct LeaseSettings: Sendable {
         package var clock = LeaseClock<Uptime>.Configuration()
@@ -81,7 +84,8 @@ extension Session {
         /// The interval between a quorum write and the heartbeat that confirms it, which is slightly longer than
         /// ``LeaseClock/writeSpacing``.
         let confirmation: Duration
-        /// The longest server pause that a lease is designed to survive.
+        /// The longest outage that a lease is designed to survive: a server pause of 1/4 of the session timeout, and the
+        /// election that it can cause.
         let serverPause: Duration
         /// The time that must remain after the response to the latest quorum write for the lease to count as fresh. It
         /// covers the interval until the next heartbeat, a server pause, and the default stop margin.
@@ -97,7 +101,7 @@ extension Session {
             minimumRemaining = holderMargin + clock.writeSpacing * 1.5
             period = timeout / Session.renewalsPerTimeout
             confirmation = clock.writeSpacing * 1.05
-            serverPause = timeout / 4
+            serverPause = timeout / 3
             freshness = period + serverPause + timeout / 20
             longestGap = timeout - clock.relayAllowance - confirmation * 2 - holderMargin
         }

@@ -28,7 +28,7 @@ import Testing
             renewal.clock.recordResponse(
                 from: at(2 * Double(read)), to: at(2 * Double(read) + 0.1), isQuorumWrite: false)
         }
-        #expect(renewal.nextRequestTime == at(10))
+        #expect(renewal.nextRequestTime == at(8) + renewal.intervals.period)
         _ = renewal.add(Session.MonitoredNode(node: .root, onEnd: nil))
         let now = at(8.5)
         #expect(renewal.nextRequestTime.map { $0 <= now } ?? true)
@@ -42,9 +42,9 @@ import Testing
         renewal.lastHeartbeat = at(9.7)
         renewal.clock.recordResponse(from: at(9.7), to: at(9.8), isQuorumWrite: true)
         #expect(renewal.clock.validUntil.map { $0 > at(15.9) } ?? false)
-        // From now on, heartbeats are sent every 1/6 of the session timeout.
+        // From now on, heartbeats are sent at the usual interval.
         #expect(renewal.isFresh)
-        #expect(renewal.nextRequestTime == at(11.7))
+        #expect(renewal.nextRequestTime == at(9.7) + renewal.intervals.period)
     }
 
     /// Regression test: acquiring a free lock took 1/12 of the session timeout (1.7 s) whenever the session had last
@@ -97,11 +97,17 @@ import Testing
 
     /// Provisional extensions are only for new grants. They must not extend a lease that a holder already relies on.
     @Test func singleQuorumWriteDoesNotExtendHeldLease() {
-        var simulation = LeaseRenewalSimulation(idleFor: 6.5)
-        let held = simulation.renewal.clock.validUntil
-        simulation.addNode(isHeld: true)
-        simulation.write()
-        #expect(simulation.renewal.clock.validUntil == held)
+        var extensionsWithoutHolder = 0
+        for idle in stride(from: 4, through: 7.5, by: 0.25) {
+            var free = LeaseRenewalSimulation(idleFor: idle, holderMargin: .seconds(3))
+            var held = free
+            held.addNode(isHeld: true)
+            held.write()
+            free.write()
+            #expect(held.renewal.clock.validUntil == held.renewal.clock.confirmedUntil, "idle for \(idle) s")
+            if free.renewal.clock.validUntil != free.renewal.clock.confirmedUntil { extensionsWithoutHolder += 1 }
+        }
+        #expect(extensionsWithoutHolder > 0)
     }
 
     /// Regression test: `zklock run` lost its lock several seconds after a successful reconnect. It needs 1/5 of the

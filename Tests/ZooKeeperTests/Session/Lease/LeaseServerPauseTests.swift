@@ -6,6 +6,8 @@ import Testing
 @Suite struct LeaseServerPauseTests {
     /// Write latencies in seconds, up to 1/100 of the session timeout.
     private static let latencies = [0.005, 0.12]
+    /// The guaranteed pause of 3 s, and the election that it can cause.
+    private static let outage = 3.75
     private static let idleTimes = Array(stride(from: 0.5, to: 13, by: 0.27))
 
     /// Once a grant is 1/8 of the session timeout old, it survives a pause of 1/4 of the timeout. Before that, a grant
@@ -16,7 +18,8 @@ import Testing
             #expect(
                 offsetsThatLoseLease(from: &simulation, over: 1.5, pause: 1.2) == [], "new lease, idle for \(idle) s")
             #expect(
-                offsetsThatLoseLease(from: &simulation, over: 4, pause: 3 - 2 * latency) == [], "idle for \(idle) s")
+                offsetsThatLoseLease(from: &simulation, over: 4, pause: Self.outage - 2 * latency) == [],
+                "idle for \(idle) s")
         }
     }
 
@@ -41,7 +44,7 @@ import Testing
                 simulation.addNode(isHeld: true)
                 simulation.advance(for: 1.5)
                 #expect(
-                    offsetsThatLoseLease(from: &simulation, over: 1.5, pause: 3 - 2 * latency) == [],
+                    offsetsThatLoseLease(from: &simulation, over: 1.5, pause: Self.outage - 2 * latency) == [],
                     "idle for \(idle) s")
                 waiting.advance(for: 0.4)
             }
@@ -57,7 +60,8 @@ import Testing
             simulation.write()
             simulation.advance(for: 1.5 - age - latency)
             #expect(
-                offsetsThatLoseLease(from: &simulation, over: 1, pause: 3 - 2 * latency) == [], "idle for \(idle) s")
+                offsetsThatLoseLease(from: &simulation, over: 1, pause: Self.outage - 2 * latency) == [],
+                "idle for \(idle) s")
         }
     }
 
@@ -70,20 +74,25 @@ import Testing
                 if reconnects { simulation.reconnect(after: length) } else { simulation.pauseServers(for: length) }
                 simulation.advance(for: 6)
                 #expect(
-                    offsetsThatLoseLease(from: &simulation, over: 2, pause: 3 - 2 * latency) == [],
+                    offsetsThatLoseLease(from: &simulation, over: 2, pause: Self.outage - 2 * latency) == [],
                     "\(age), \(length) s")
             }
         }
     }
 
-    /// With slow servers, a holder sends at most eight.
-    @Test(arguments: [0.005, 0.12, 0.5, 1]) func holderSendsAboutSixHeartbeatsPerTimeout(latency: Double) {
+    @Test(arguments: [0.005, 0.12, 0.5, 1]) func holderSendsAtMostNineHeartbeatsPerTimeout(latency: Double) {
         var simulation = holding(after: 1, latency)
         simulation.advance(for: 24)
         let earlier = simulation.heartbeatCount
         simulation.advance(for: 120)
-        #expect((55...80).contains(simulation.heartbeatCount - earlier))
+        #expect((55...90).contains(simulation.heartbeatCount - earlier))
         #expect(simulation.lossTime == nil)
+    }
+
+    @Test func establishedLeaseSurvivesAPauseOfFiveSeconds() {
+        var simulation = holding(after: 1, 0.005)
+        simulation.advance(for: 24)
+        #expect(offsetsThatLoseLease(from: &simulation, over: 4, pause: 5) == [])
     }
 
     /// Returns a session at the moment it is granted a free lock.

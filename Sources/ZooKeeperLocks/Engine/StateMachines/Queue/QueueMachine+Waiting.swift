@@ -233,7 +233,7 @@ extension QueueMachine {
         switch phase {
         case .held(let own, isLost: false): HeartbeatNode(own: holdingNode(own), isHeld: true)
         case .verifying(let own): HeartbeatNode(own: own, isHeld: false)
-        // Readers are excluded because many of them can be next at the same time. Six writes per session timeout for
+        // Readers are excluded because many of them can be next at the same time. Eight writes per session timeout for
         // each of them would be too expensive.
         case .waiting(let wait)
         where wait.predecessorIsHead && policy.isExclusive && watches[wait.own.name] == .set:
