@@ -1,4 +1,4 @@
-import Glibc
+import Foundation
 import TestSupport
 import Testing
 import ZooKeeperFaultKit
@@ -13,10 +13,97 @@ extension FaultTests {
     @Suite(.startsIdleServers, .serialized, .toleratesSchedulingDelay(upTo: .milliseconds(200))) struct Failover {
         private static let rounds = getenv("FAULT_RUNS").flatMap { Int(String(cString: $0)) } ?? 1
 
+        /// The timing of ZooKeeper's sample configuration, with which the servers are slow to drop a silent member.
         private static var settings: TestEnsemble.Configuration {
             var settings = TestEnsemble.Configuration()
             (settings.tickTime, settings.syncLimit) = (.seconds(2), 5)
             return settings
+        }
+
+        /// The timing of `zk-config/ensemble`.
+        private static func shippedSettings() throws -> TestEnsemble.Configuration {
+            let file = URL(filePath: #filePath).deletingLastPathComponent()
+                .appending(path: "../../zk-config/ensemble/server-1.cfg")
+            let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+            func value(_ name: String) -> Int? {
+                lines.first { $0.hasPrefix("\(name)=") }.flatMap { Int($0.dropFirst(name.count + 1)) }
+            }
+            var settings = TestEnsemble.Configuration()
+            settings.tickTime = .milliseconds(try #require(value("tickTime")))
+            (settings.initLimit, settings.syncLimit) = try (#require(value("initLimit")), #require(value("syncLimit")))
+            for name in ["minSessionTimeout", "maxSessionTimeout"] {
+                settings.member.additionalSettings[name] = value(name).map(String.init)
+            }
+            return settings
+        }
+
+        enum LeaderFault: CaseIterable { case paused, isolated, killed }
+
+        @Test func holderSurvivesAFailedLeader() async throws {
+            try await PartitionableEnsemble.with(configuration: Self.shippedSettings()) { links in
+                let names = NameRecords(links.ensemble.members.map(\.connectString))
+                // The other two faults leave the clients more time.
+                let faults = Self.rounds > 1 ? LeaderFault.allCases : [.paused]
+                for fault in faults.flatMap({ repeatElement($0, count: Self.rounds) }) {
+                    let leader = try await links.ensemble.leader()
+                    try await FailoverHolders.with(names, count: 10, test: "\(fault) leader") { holders in
+                        switch fault {
+                        case .paused: try leader.pause()
+                        case .isolated: await links.isolate(leader)
+                        case .killed: try await leader.kill()
+                        }
+                        for _ in 0..<2 { try await holders.waitForRenewal() }
+                    }
+                    await links.heal()
+                    if Self.rounds > 1 { try await leader.restart() }
+                }
+            }
+        }
+
+        @Test func holdersSurviveAPauseOfAllServersAndTheElectionAfterIt() async throws {
+            let (count, pause) = Self.rounds > 1 ? (100, 2.95) : (10, 2.25)
+            try await TestEnsemble.with(configuration: Self.shippedSettings()) { ensemble in
+                let names = NameRecords(ensemble.members.map(\.connectString))
+                try await FailoverHolders.with(names, count: count) { holders in
+                    for member in ensemble.members { try member.pause() }
+                    try await Task.sleep(for: .seconds(pause))
+                    for member in ensemble.members { try member.resume() }
+                    for _ in 0..<2 { try await holders.waitForRenewal() }
+                }
+            }
+        }
+
+        @Test func clientsOfOneProcessShareTheirProbes() async throws {
+            try await TestServer.with(Self.settings.member) { server in
+                try await FaultProxy.with(to: server) { proxy in
+                    try await FailoverHolders.with(NameRecords([proxy.connectString]), count: 20) { holders in
+                        let earlier = proxy.counters.connections
+                        await proxy.freeze()
+                        try await Task.sleep(for: .seconds(2.25))
+                        await proxy.pass()
+                        try await holders.waitForRenewal()
+                        #expect((1...8).contains(proxy.counters.connections - earlier))
+                    }
+                }
+            }
+        }
+
+        @Test(arguments: ZooKeeperClient.TransportKind.built)
+        func largeWriteSurvivesAServerPause(transport: ZooKeeperClient.TransportKind) async throws {
+            try await TestServer.with(Self.settings.member) { server in
+                // A client with only one address never leaves its server early.
+                var configuration = ZooKeeperClient.Configuration.quiet("127.0.0.2:1,\(server.connectString)")
+                configuration.transport = transport
+                try await ZooKeeperClient.with(configuration) { client in
+                    try await client.create("/large")
+                    try server.pause()
+                    async let write = client.set("/large", data: [UInt8](repeating: 1, count: 900_000))
+                    try await Task.sleep(for: .seconds(3))
+                    try server.resume()
+                    #expect(try await write.dataLength == 900_000)
+                    #expect(client.keeper.currentSession?.epoch == 1)
+                }
+            }
         }
 
         @Test func holderLeavesAStalledProxy() async throws {

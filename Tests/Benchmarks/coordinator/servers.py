@@ -45,7 +45,8 @@ class ZooKeeper:
                 "forceSync": "yes" if members > 1 else "no",
             }
             if members > 1:
-                settings |= {"initLimit": 10, "syncLimit": 5}
+                settings |= {"tickTime": 500, "initLimit": 40, "syncLimit": 3}
+                settings |= {"minSessionTimeout": 4000, "maxSessionTimeout": 40000}
                 for other in range(members):
                     first, second = quorum_ports[2 * other : 2 * other + 2]
                     settings[f"server.{other + 1}"] = f"127.0.0.1:{first}:{second}"

@@ -65,6 +65,8 @@ enum Fault: String, Codable, CaseIterable, ExpressibleByArgument {
         }
     }
 
+    var silencesLeader: Bool { self == .freezeLeader || self == .cutOffLeader }
+
     /// Whether the fault has a duration, as opposed to being a single event.
     var hasDuration: Bool {
         ![.rollingRestart, .closeConnections, .changeAddresses, .killWorker].contains(self) && group != .shutdowns

@@ -13,6 +13,8 @@ struct FaultInjector: Sendable {
     let kinds: Set<Fault>
     let schedule: Schedule
     let sessionTimeout: Duration
+    /// Whether the followers replace a silent leader within the pause tolerance.
+    let replacesSilentLeader: Bool
     /// The duration of each fault in seconds, or `nil` for random durations.
     let length: Double?
     let seed: UInt64
@@ -50,18 +52,19 @@ struct FaultInjector: Sendable {
         }
     }
 
-    /// Injects rounds of the four main kinds of stall and one other fault. Each affects the eligible server with the
+    /// Injects rounds of the main kinds of stall and one other fault. Each affects the eligible server with the
     /// most connections, because clients gather on the servers that have not failed.
     private func runSingly(until end: ContinuousClock.Instant, seed: UInt64) async throws {
         var generator = SeededGenerator(seed: seed)
         // Follower faults drive the clients to the leader, and only the other two can drive them away from it.
-        let stalls = [Fault.silence, .freezeFollower, .changeAddresses, .cutOffFollower].filter(kinds.contains)
+        let main = [Fault.silence, .freezeFollower, .changeAddresses, .cutOffFollower]
+        let stalls = (main + Fault.allCases.filter { replacesSilentLeader && $0.silencesLeader }).filter(kinds.contains)
         let others = Fault.allCases.filter { kinds.contains($0) && $0.effect != nil && !stalls.contains($0) }
         while !stalls.isEmpty || !others.isEmpty {
             for fault in stalls + others.shuffled(using: &generator).prefix(1) {
                 // The random part spans one interval between heartbeats.
                 let pause = sessionTimeout * Double.random(in: 0.6...0.77, using: &generator)
-                let share = fault.effect == .pausesEnsemble ? 1.0 / 6 : 3.0 / 4
+                let share = fault.effect == .pausesEnsemble && !stalls.contains(fault) ? 1.0 / 6 : 3.0 / 4
                 let length = self.length.map { .seconds($0) } ?? sessionTimeout * share
                 let next = ContinuousClock.now + pause + max(length, sessionTimeout * 3 / 4)
                 guard next < end else { return }

@@ -64,7 +64,8 @@ struct Run: Sendable {
             let injector = FaultInjector(
                 ensemble: ensemble, proxies: proxies, names: names, processes: processes,
                 kinds: kinds, schedule: schedule,
-                sessionTimeout: environment.sessionTimeout, length: soak.length,
+                sessionTimeout: environment.sessionTimeout, replacesSilentLeader: soak.productionTiming,
+                length: soak.length,
                 seed: soak.seed, start: start, end: end, report: Report(isJSON: soak.json), record: record)
             try await withThrowingDiscardingTaskGroup { group in
                 group.addTask { try await injector.run() }

@@ -52,6 +52,10 @@ struct Soak: AsyncParsableCommand, Sendable {
     @Option(help: "A new directory for the journals and database. (default: temporary, kept after a violation)")
     var keep: String?
 
+    @Flag(
+        help: "Use the default session timeout and the recommended syncLimit, so that holders survive a silent leader.")
+    var productionTiming = false
+
     @Flag(help: "Connect the workers to the servers with mutual TLS.")
     var tls = false
 
@@ -106,13 +110,17 @@ struct Soak: AsyncParsableCommand, Sendable {
     private func verdict(in directory: String) async throws -> Verdict {
         var servers = TestEnsemble.Configuration()
         if tls { servers.member.tls = .mutual }
+        if productionTiming {
+            (servers.tickTime, servers.initLimit, servers.syncLimit) = (.milliseconds(500), 40, 3)
+            servers.member.additionalSettings["maxSessionTimeout"] = "40000"
+        }
         return try await PartitionableEnsemble.with(configuration: servers, seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
                 let servers = proxies.map(\.connectString).joined(separator: ",")
                 return try await ExampleEnvironment.with(servers: servers, database: "\(directory)/soak.sqlite") {
                     environment in
                     var environment = environment
-                    environment.sessionTimeout = .seconds(4)
+                    environment.sessionTimeout = .seconds(productionTiming ? 12 : 4)
                     environment.clientVariables = Self.variables(for: ensemble.ensemble.clientConfiguration.tls)
                     return try await Run(
                         soak: self, directory: directory, environment: environment, ensemble: ensemble, proxies: proxies

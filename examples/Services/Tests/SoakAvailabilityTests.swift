@@ -99,6 +99,14 @@ import Testing
         expect(isExcused ? .delayedServers : nil)
     }
 
+    @Test(arguments: [Fault.freezeLeader, .cutOffLeader])
+    mutating func lossIsNeedlessIfASilentLeaderWasReplacedInTime(fault: Fault) {
+        evidence.injections[0].fault = fault
+        evidence.serverDelays = [0: [period(10_000, 13_000)], 1: [period(10_000, 10_800)]]
+        expect(nil)
+        #expect(result.statistics.faults[fault.rawValue]?.neededFailover == 1)
+    }
+
     @Test(arguments: [
         (0, 20_000, 13_000, [1, 1]), (0, 20_000, 10_500, [1, 0]), (1, 20_000, 13_000, [0, 0]),
         (0, 11_000, 13_000, [0, 0]),

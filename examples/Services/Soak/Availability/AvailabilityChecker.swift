@@ -67,7 +67,8 @@ struct AvailabilityChecker {
     private func needsFailover(_ injection: Injection) -> Bool {
         // An old address never responds again.
         injection.fault == .changeAddresses
-            || injection.fault.effect == .stallsServer && injection.time.length >= fatalStall
+            || (injection.fault.effect == .stallsServer || injection.fault.silencesLeader)
+                && injection.time.length >= fatalStall
     }
 
     /// Returns the first condition that does not hold for a loss at `time`, or `nil` if that loss would be needless.
