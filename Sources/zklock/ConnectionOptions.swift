@@ -58,7 +58,7 @@ struct ConnectionOptions: ParsableArguments {
         try serversSetting.map { try ServerList($0.text, in: $0.source).text }
     }
 
-    private func serviceSettings() throws -> ServiceSettings {
+    func serviceSettings() throws -> ServiceSettings {
         guard serversSetting?.source == ServiceSettings.serversVariable else { return ServiceSettings() }
         return try .read(ServiceSettings.Group.allCases.filter { !overrides($0) })
     }

@@ -18,6 +18,9 @@ struct DoctorCommand: AsyncParsableCommand {
             command, the tick is inferred from the minimum and maximum session timeouts that it grants, or reported as \
             unknown.
 
+            It also estimates whether a holder would keep its lock if its server stalled or the leader went silent, \
+            from the servers' syncLimit and the time that it takes to open a session.
+
             It searches up to \(DeadlockCheck.maximumZnodes) znodes under the path, or under / if no path is given, and \
             warns about each deadlock. `zklock deadlocks` has no such limit.
 
@@ -48,7 +51,9 @@ struct DoctorCommand: AsyncParsableCommand {
                 findings.warning("the chroot contains part of the server list", advice)
             }
             checkSecurity(configuration, &findings)
-            await checkSession(client, requested: configuration.sessionTimeout, check, &findings)
+            if let write = await checkSession(client, requested: configuration.sessionTimeout, check, &findings) {
+                await checkFailover(client, configuration, check.servers, write: write, &findings)
+            }
             await checkLock(client, &findings)
             await checkContainers(client, &findings)
             for finding in await DeadlockCheck.findings(under: path ?? .root, client, connection) {
@@ -154,7 +159,7 @@ struct DoctorCommand: AsyncParsableCommand {
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)
-            timings.append(await ServerTiming(of: server, settings: settings, isObserver: mode == "observer"))
+            timings.append(await ServerTiming(of: server, settings: settings, mode: mode))
             if let limit = settings?["maxClientCnxns"] {
                 let advice = "each running or waiting zklock needs one"
                 findings.ok(
@@ -176,9 +181,10 @@ struct DoctorCommand: AsyncParsableCommand {
         return check
     }
 
+    /// Returns the median duration of a write, if it can be measured.
     private func checkSession(
         _ client: ZooKeeperClient, requested: Duration, _ check: TimeoutCheck, _ findings: inout Findings
-    ) async {
+    ) async -> Duration? {
         do throws(ZooKeeperError) {
             var reads: [Duration] = []
             var writes: [Duration] = []
@@ -198,11 +204,30 @@ struct DoctorCommand: AsyncParsableCommand {
                     + "slowest write \(worst.brief)"
             )
             findings.add(check.finding(granted: client.sessionTimeout, requested: requested, worstWrite: worst))
+            return Self.median(writes)
         } catch {
             findings.failure(
                 "\(error)",
                 Remedy.text(for: error) ?? "the connection is too unreliable for locks, or the servers have no quorum")
+            return nil
         }
+    }
+
+    private func checkFailover(
+        _ client: ZooKeeperClient, _ configuration: ZooKeeperClient.Configuration, _ servers: [ServerTiming],
+        write: Duration, _ findings: inout Findings
+    ) async {
+        guard let handshake = await FailoverCheck.measureHandshake(with: servers, configuration) else { return }
+        // Unless a timeout was specified, applications use the library's default instead of zklock's.
+        let isSpecified = (connection.sessionTimeout ?? (try? connection.serviceSettings())?.sessionTimeout) != nil
+        let usual = max(TimeoutCheck.libraryDefault, servers.first?.timeouts?.lowerBound ?? .zero)
+        let granted = client.sessionTimeout
+        let holders: [FailoverCheck.Holder] = [
+            .init(name: "an application", sessionTimeout: isSpecified ? granted : min(usual, granted)),
+            .init(name: "zklock run", sessionTimeout: granted, killAfter: CommandOptions.defaultKillAfter),
+        ]
+        let check = FailoverCheck(servers: servers, holders: holders, handshake: handshake, write: write)
+        for finding in check.findings { findings.add(finding) }
     }
 
     private func checkLock(_ client: ZooKeeperClient, _ findings: inout Findings) async {

@@ -12,7 +12,7 @@ struct TimeoutCheck {
 
     /// The longest session timeout that the client accepts from a server.
     private static let longestAccepted = Duration.seconds(3600)
-    private static let allowConf = "allow the conf command (4lw.commands.whitelist=srvr,conf)"
+    static let allowConf = "allow the conf command (4lw.commands.whitelist=srvr,conf)"
 
     /// The findings that do not depend on a session.
     var findings: [Finding] {
@@ -35,7 +35,7 @@ struct TimeoutCheck {
                 .warning(
                     text,
                     "the library's default session timeout of \(Self.libraryDefault.brief) is less than 4 "
-                        + "ticks: set tickTime=2000 on all members, or use at least \(Self.argument(tick * 4)) "
+                        + "ticks: lower tickTime on all members, or use at least \(Self.argument(tick * 4)) "
                         + "in every client"))
         } else {
             findings.append(.ok(text))
@@ -43,7 +43,7 @@ struct TimeoutCheck {
         return findings
     }
 
-    private static let libraryDefault = ZooKeeperClient.Configuration(servers: "").sessionTimeout
+    static let libraryDefault = ZooKeeperClient.Configuration(servers: "").sessionTimeout
 
     private static func unusableLimits(of server: ServerTiming) -> Finding? {
         guard let timeouts = server.timeouts else { return nil }
@@ -95,7 +95,7 @@ struct TimeoutCheck {
         return .ok("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
     }
 
-    private func advice(toUse timeout: Duration) -> String {
+    func advice(toUse timeout: Duration) -> String {
         let longest = ConnectionOptions.sessionTimeouts.upperBound
         guard timeout <= longest else {
             return "lower tickTime on all members: clients can request a session timeout of at most \(longest.brief)"
@@ -109,13 +109,13 @@ struct TimeoutCheck {
     static func argument(_ timeout: Duration) -> String { "\((setting(timeout) + 999) / 1000)s" }
 
     /// Returns a timeout in milliseconds, the unit of the servers' settings.
-    private static func setting(_ timeout: Duration) -> Int64 { timeout.nanoseconds / 1_000_000 }
+    static func setting(_ timeout: Duration) -> Int64 { timeout.nanoseconds / 1_000_000 }
 
     /// Returns the session timeout that suits servers whose slowest write took `worstWrite`, regardless of their tick.
     ///
-    /// A lease is renewed six times per session timeout and normally has 1/12 of the timeout to spare. Four consecutive
-    /// slow writes must fit into that time. The result is at least ten seconds, because with a shorter timeout a
-    /// ZooKeeper leader election would cause an outage.
+    /// A lease normally has at least 1/12 of the session timeout to spare, and four consecutive slow writes must fit into
+    /// that time. The result is at least ten seconds, because with a shorter timeout a ZooKeeper leader election would
+    /// cause an outage.
     static func recommended(worstWrite: Duration) -> Duration {
         max(.seconds(10), .seconds(min(600, (worstWrite * 48).components.seconds + 1)))
     }

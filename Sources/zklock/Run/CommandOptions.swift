@@ -54,7 +54,7 @@ struct CommandOptions: ParsableArguments {
     @Argument(parsing: .postTerminator, help: "The command to run, after --.")
     var command: [String]
 
-    private static let defaultKillAfter = Duration.seconds(2)
+    static let defaultKillAfter = Duration.seconds(2)
 
     mutating func validate() throws {
         func require(_ condition: Bool, _ message: String) throws {

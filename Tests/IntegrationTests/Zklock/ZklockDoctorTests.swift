@@ -100,6 +100,9 @@ import ZooKeeperTestKit
             let local = try await Zklock(.quiet(ensemble.connectString)).run(["doctor"])
             #expect(local.status == 125, "\(local.output)")
             #expect(local.output.contains("→ set localSessionsUpgradingEnabled=true"), "\(local.output)")
+            // The test kit's followers wait for ten ticks of 500 ms.
+            #expect(local.output.contains("the followers replace it after 5.0 s"), "\(local.output)")
+            #expect(local.output.contains("→ set syncLimit=3 on all members"), "\(local.output)")
 
             let member = try #require(try await ensemble.followers().first)
             try await ensemble.leader().kill()

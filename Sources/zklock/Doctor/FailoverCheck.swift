@@ -1,0 +1,144 @@
+import ToolArguments
+import ZooKeeper
+import ZooKeeperLocks
+
+/// Estimates whether a holder keeps its lock when its server or the leader stops responding.
+///
+/// The estimates follow the steps of the client's `FailoverPolicy`, for a lease with the least time that it can have.
+struct FailoverCheck {
+    /// A kind of client, which has the default settings apart from its session timeout.
+    struct Holder {
+        var name: String
+        var sessionTimeout: Duration
+        /// The time that the holder reserves for stopping its command.
+        var killAfter: Duration?
+
+        /// The time from a heartbeat until the holder is stopped.
+        fileprivate var available: Duration {
+            sessionTimeout / 3 - min(killAfter ?? .zero, RunPlan.maximumKillAfter(of: sessionTimeout))
+        }
+
+        /// A quarter of the time that the client plans with.
+        fileprivate var step: Duration {
+            (available - (killAfter == nil ? .zero : RunPlan.margin(of: sessionTimeout))) / 4
+        }
+    }
+
+    var servers: [ServerTiming]
+    var holders: [Holder]
+    /// The time to open a session on the slowest server, including TLS and SASL.
+    var handshake: Duration
+    /// The usual duration of a write.
+    var write: Duration
+
+    private static let recommendedTick = Duration.milliseconds(500)
+    private static let recommendedSyncTimeout = recommendedTick * 3
+
+    var findings: [Finding] {
+        let members = servers.filter { !$0.isStandalone }
+        return (servers.count > 1 || !members.isEmpty ? [stalledServer] : [])
+            + (members.isEmpty ? [] : [silentLeader(members)])
+    }
+
+    private var stalledServer: Finding {
+        let reason = "opening a session takes \(handshake.brief)"
+        guard let names = losers(afterSyncTimeout: nil) else {
+            return .ok("a holder survives a stalled server: \(reason)")
+        }
+        return .warning(
+            "\(names) can lose a lock if a server stalls: \(reason), and a failover opens two",
+            timeoutAdvice(afterSyncTimeout: nil))
+    }
+
+    private func silentLeader(_ members: [ServerTiming]) -> Finding {
+        let known = members.compactMap(\.syncTimeout)
+        guard known.count == members.count, let wait = known.max() else {
+            return .warning(
+                "cannot check whether a holder survives a silent leader, because syncLimit is unknown",
+                "make sure that tickTime times syncLimit is at most \(Self.recommendedSyncTimeout.brief), which it is "
+                    + "not in ZooKeeper's sample configuration, or \(TimeoutCheck.allowConf)")
+        }
+        let reason = "the followers replace it after \(wait.brief)"
+        guard let names = losers(afterSyncTimeout: wait) else {
+            return .ok("a holder survives a silent leader: \(reason)")
+        }
+        var advice: [String] = []
+        if wait > Self.recommendedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
+            advice.append("set \(Self.settings(for: slowest)) on all members, as the run-book describes")
+        }
+        let shortened = min(wait, Self.recommendedSyncTimeout)
+        if losers(afterSyncTimeout: shortened) != nil { advice.append(timeoutAdvice(afterSyncTimeout: shortened)) }
+        return .warning(
+            "\(names) can lose a lock if the leader goes silent: \(reason), and opening a session takes "
+                + handshake.brief, advice.joined(separator: "; also "))
+    }
+
+    /// Returns the settings that shorten the wait for a silent leader, and keep the server's other limits.
+    private static func settings(for server: ServerTiming) -> String {
+        let tick = server.reportedTick ?? recommendedTick
+        guard tick > recommendedTick else { return "syncLimit=\(Int(recommendedSyncTimeout / tick))" }
+        var settings = [("tickTime", TimeoutCheck.setting(recommendedTick)), ("syncLimit", 3)]
+        if let limit = server.initTimeout {
+            settings.append(("initLimit", Int64((limit / recommendedTick).rounded(.up))))
+        }
+        if let timeouts = server.timeouts {
+            settings.append(("minSessionTimeout", TimeoutCheck.setting(timeouts.lowerBound)))
+            settings.append(("maxSessionTimeout", TimeoutCheck.setting(timeouts.upperBound)))
+        }
+        return settings.map { "\($0)=\($1)" }.joined(separator: ", ")
+    }
+
+    /// - Parameter wait: How long the followers wait for a silent leader, or `nil` if another server has stalled.
+    private func survives(_ holder: Holder, afterSyncTimeout wait: Duration?) -> Bool {
+        // During the election, the probe can spend one attempt on the old leader.
+        let start = wait.map { $0 + min(holder.step, .seconds(1)) * 1.5 } ?? holder.step
+        // The probe connects and commits twice, and then the session connects and commits.
+        return max(start, holder.step) + holder.step / 2 + handshake * 2 + write * 3 <= holder.available
+    }
+
+    private func losers(afterSyncTimeout wait: Duration?) -> String? {
+        let losers = holders.filter { !survives($0, afterSyncTimeout: wait) }
+        guard !losers.isEmpty else { return nil }
+        return losers.map { "\($0.name) (session timeout \($0.sessionTimeout.brief))" }.joined(separator: " and ")
+    }
+
+    private func timeoutAdvice(afterSyncTimeout wait: Duration?) -> String {
+        // Recommend a margin, so that the next measurement does not lead to another warning.
+        var slower = self
+        (slower.handshake, slower.write) = (handshake * 1.2, write * 1.2)
+        let longest = ConnectionOptions.sessionTimeouts.upperBound
+        let timeout = (1...longest.components.seconds).lazy.map { Duration.seconds($0) }.first { timeout in
+            holders.allSatisfy { holder in
+                var holder = holder
+                holder.sessionTimeout = timeout
+                return slower.survives(holder, afterSyncTimeout: wait)
+            }
+        }
+        return timeout.map(TimeoutCheck(servers: servers).advice(toUse:))
+            ?? "use servers that are closer to this machine"
+    }
+}
+
+extension FailoverCheck {
+    /// Returns the time to open a session on the slowest of the servers that accept one.
+    static func measureHandshake(with servers: [ServerTiming], _ configuration: ZooKeeperClient.Configuration) async
+        -> Duration?
+    {
+        var configuration = configuration
+        configuration.followsReconfiguration = false
+        var times: [Duration] = []
+        for server in servers {
+            configuration.servers = server.name
+            var attempts: [Duration] = []
+            // The first handshakes of a server or a client take longer than later ones.
+            for _ in 0..<2 {
+                let start = ContinuousClock.now
+                guard let client = try? await ZooKeeperClient.connect(configuration) else { break }
+                attempts.append(.now - start)
+                await client.close()
+            }
+            if let time = attempts.min() { times.append(time) }
+        }
+        return times.max()
+    }
+}

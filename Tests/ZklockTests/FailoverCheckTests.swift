@@ -1,0 +1,64 @@
+import Testing
+
+@testable import zklock
+
+@Suite struct FailoverCheckTests {
+    private func member(tick: Double, syncLimit: Int, initLimit: Int = 10) -> ServerTiming {
+        var server = ServerTiming(
+            name: "zk1:2181", reportedTick: .seconds(tick), timeouts: .seconds(4) ... .seconds(40))
+        (server.syncTimeout, server.initTimeout) = (.seconds(tick) * syncLimit, .seconds(tick) * initLimit)
+        return server
+    }
+
+    private func findings(_ servers: ServerTiming..., handshake: Double = 0.01, timeout: Int? = nil) -> [String] {
+        let holders = [
+            FailoverCheck.Holder(name: "an application", sessionTimeout: .seconds(timeout ?? 12)),
+            FailoverCheck.Holder(name: "zklock", sessionTimeout: .seconds(timeout ?? 15), killAfter: .seconds(2)),
+        ]
+        return FailoverCheck(
+            servers: servers, holders: holders, handshake: .seconds(handshake), write: .seconds(handshake / 6)
+        )
+        .findings.map(\.text)
+    }
+
+    @Test func shippedSettingsPassForBothHolders() {
+        #expect(findings(member(tick: 0.5, syncLimit: 3), handshake: 0.1).map { $0.prefix(2) } == ["ok", "ok"])
+    }
+
+    @Test func sampleConfigurationGetsSettingsThatKeepItsOtherLimits() {
+        let texts = findings(member(tick: 0.5, syncLimit: 3), member(tick: 2, syncLimit: 5))
+        #expect(texts[0].hasPrefix("ok") && texts[1].hasPrefix("hmm") && !texts[1].contains("--session-timeout"))
+        #expect(
+            texts[1].contains(
+                "set tickTime=500, syncLimit=3, initLimit=40, minSessionTimeout=4000, maxSessionTimeout=40000 on"))
+    }
+
+    @Test func shortTickNeedsOnlyANewSyncLimit() {
+        #expect(findings(member(tick: 0.25, syncLimit: 40))[1].contains("set syncLimit=6 on"))
+    }
+
+    @Test func warningNamesOnlyTheHoldersAtRisk() {
+        let text = findings(member(tick: 0.5, syncLimit: 3), timeout: 12)[1]
+        #expect(text.hasPrefix("hmm  zklock (session timeout 12.0 s) can lose"))
+    }
+
+    @Test(arguments: [0.3, 0.9, 2, 10]) func advisedTimeoutRemovesTheWarnings(handshake: Double) throws {
+        let server = member(tick: 0.5, syncLimit: 3)
+        let advised = findings(server, handshake: handshake).compactMap {
+            $0.firstMatch(of: /--session-timeout (\d+)s/).flatMap { Int($0.1) }
+        }
+        let timeout = try #require(advised.max())
+        #expect(findings(server, handshake: handshake, timeout: timeout).allSatisfy { $0.hasPrefix("ok") })
+        #expect(findings(server, handshake: handshake).joined().contains("maxSessionTimeout") == (timeout > 40))
+    }
+
+    @Test func unknownSyncLimitIsNotApproved() {
+        #expect(findings(ServerTiming(name: "zk1:2181"))[1].hasPrefix("hmm  cannot check"))
+    }
+
+    @Test func singleStandaloneServerHasNoFailover() {
+        var server = ServerTiming(name: "zk1:2181")
+        server.isStandalone = true
+        #expect(findings(server) == [] && findings(server, server).count == 1)
+    }
+}
