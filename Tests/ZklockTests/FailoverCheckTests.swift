@@ -10,13 +10,17 @@ import Testing
         return server
     }
 
-    private func findings(_ servers: ServerTiming..., handshake: Double = 0.01, timeout: Int? = nil) -> [String] {
+    private func findings(
+        _ servers: ServerTiming..., handshake: Double = 0.01, timeout: Int? = nil, copies: Int = 3, missing: Int = 0
+    ) -> [String] {
+        let servers = servers.flatMap { repeatElement($0, count: copies) }
         let holders = [
             FailoverCheck.Holder(name: "an application", sessionTimeout: .seconds(timeout ?? 12)),
             FailoverCheck.Holder(name: "zklock", sessionTimeout: .seconds(timeout ?? 15), killAfter: .seconds(2)),
         ]
         return FailoverCheck(
-            servers: servers, holders: holders, handshake: .seconds(handshake), write: .seconds(handshake / 6)
+            servers: servers, listedCount: servers.count + missing, holders: holders, handshake: .seconds(handshake),
+            write: .seconds(handshake / 6)
         )
         .findings.map(\.text)
     }
@@ -39,7 +43,9 @@ import Testing
 
     @Test func warningNamesOnlyTheHoldersAtRisk() {
         let text = findings(member(tick: 0.5, syncLimit: 3), timeout: 12)[1]
-        #expect(text.hasPrefix("hmm  zklock (session timeout 12.0 s) can lose"))
+        #expect(
+            text.hasPrefix("hmm  zklock (session timeout 12.0 s) can lose")
+                && text.contains("applications need no change"))
     }
 
     @Test(arguments: [0.3, 0.9, 2, 10]) func advisedTimeoutRemovesTheWarnings(handshake: Double) throws {
@@ -52,6 +58,12 @@ import Testing
         #expect(findings(server, handshake: handshake).joined().contains("maxSessionTimeout") == (timeout > 40))
     }
 
+    @Test func ensembleIsNotApprovedWithoutItsOtherMembers() {
+        let server = member(tick: 0.5, syncLimit: 3)
+        #expect(findings(server, copies: 1).map { $0.hasPrefix("hmm  only one server is listed") } == [true])
+        #expect(findings(server, copies: 2, missing: 1) == [FailoverCheck.unknown.text])
+    }
+
     @Test func unknownSyncLimitIsNotApproved() {
         #expect(findings(ServerTiming(name: "zk1:2181"))[1].hasPrefix("hmm  cannot check"))
     }
@@ -59,6 +71,6 @@ import Testing
     @Test func singleStandaloneServerHasNoFailover() {
         var server = ServerTiming(name: "zk1:2181")
         server.isStandalone = true
-        #expect(findings(server) == [] && findings(server, server).count == 1)
+        #expect(findings(server, copies: 1) == [] && findings(server).count == 1)
     }
 }

@@ -19,7 +19,7 @@ extension ZooKeeperClient {
         /// How long the ensemble keeps the session and its ephemeral znodes after it last received a message from this
         /// client. Must be between 1 s and 10 min.
         ///
-        /// The servers clamp this value to between 2 and 20 ticks, which is 4 s to 40 s with a 2 s tick.
+        /// By default, the servers clamp this value to between 2 and 20 ticks, which is 4 s to 40 s with a 2 s tick.
         /// ``ZooKeeperClient/sessionTimeout`` returns the negotiated value. Locks need at least four ticks, because a
         /// lease can otherwise outlive its session. The default of 12 s equals four ticks on a server that does not set
         /// `tickTime`.

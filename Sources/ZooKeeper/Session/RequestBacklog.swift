@@ -46,7 +46,9 @@ struct RequestBacklog {
 
 extension Request {
     /// An estimate of the memory that a request needs in addition to its contents.
-    fileprivate static let overhead = 256
+    static let overhead = 256
+    /// An estimate of the bytes that a request needs on the wire in addition to its contents.
+    static let headerSize = 32
 
     /// An estimate of the memory that the request occupies until its response arrives.
     var bufferedSize: Int32 {

@@ -46,13 +46,13 @@ struct RequestTable {
     var backlog = RequestBacklog()
     private var silenceStart = Uptime.origin
 
-    /// The total size of the requests.
+    /// The sum of the requests' ``Request/bufferedSize``.
     private var size = 0
 
     var count: Int { slots.count }
 
     /// Whether the requests may exceed a server's receive window, which starts at 64 KiB on Linux.
-    var mayFillWindow: Bool { size > 48 << 10 }
+    var mayFillWindow: Bool { size - count * (Request.overhead - Request.headerSize) > 48 << 10 }
 
     /// The time since which requests have been pending without any response, or `nil` if none is pending.
     var unansweredSince: Uptime? { count > 0 ? silenceStart : nil }

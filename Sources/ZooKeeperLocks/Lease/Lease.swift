@@ -89,9 +89,9 @@ public final class Lease: Sendable {
 
     /// The instant until which the lock is guaranteed to be held.
     ///
-    /// While the client is connected, this instant is extended with each heartbeat. If the connection is
-    /// lost, the lease lasts for about another third of the session timeout. The body of a `withLock` call is cancelled
-    /// one stop margin (`ZooKeeperClient.Configuration.stopMargin`) before the lease expires.
+    /// While the client is connected, this instant is extended with each heartbeat. If the connection is lost, the
+    /// lease lasts for about another half of the session timeout. The body of a `withLock` call is cancelled one
+    /// stop margin (`ZooKeeperClient.Configuration.stopMargin`) before the lease expires.
     ///
     /// The ensemble keeps the session alive at least until this instant. It is calculated from the time when a quorum
     /// write was *sent*. Reads and pings never extend it, because a partitioned follower continues to respond to them

@@ -217,7 +217,9 @@ struct DoctorCommand: AsyncParsableCommand {
         _ client: ZooKeeperClient, _ configuration: ZooKeeperClient.Configuration, _ servers: [ServerTiming],
         write: Duration, _ findings: inout Findings
     ) async {
-        guard let handshake = await FailoverCheck.measureHandshake(with: servers, configuration) else { return }
+        guard let handshake = await FailoverCheck.measureHandshake(with: servers, configuration) else {
+            return findings.add(FailoverCheck.unknown)
+        }
         // Unless a timeout was specified, applications use the library's default instead of zklock's.
         let isSpecified = (connection.sessionTimeout ?? (try? connection.serviceSettings())?.sessionTimeout) != nil
         let usual = max(TimeoutCheck.libraryDefault, servers.first?.timeouts?.lowerBound ?? .zero)
@@ -226,7 +228,9 @@ struct DoctorCommand: AsyncParsableCommand {
             .init(name: "an application", sessionTimeout: isSpecified ? granted : min(usual, granted)),
             .init(name: "zklock run", sessionTimeout: granted, killAfter: CommandOptions.defaultKillAfter),
         ]
-        let check = FailoverCheck(servers: servers, holders: holders, handshake: handshake, write: write)
+        let check = FailoverCheck(
+            servers: servers, listedCount: ServerProbe.servers(in: connection.connectString).count, holders: holders,
+            handshake: handshake, write: write)
         for finding in check.findings { findings.add(finding) }
     }
 

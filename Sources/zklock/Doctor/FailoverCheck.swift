@@ -24,7 +24,10 @@ struct FailoverCheck {
         }
     }
 
+    /// The servers that are currently serving requests.
     var servers: [ServerTiming]
+    /// The number of servers in the connect string.
+    var listedCount: Int
     var holders: [Holder]
     /// The time to open a session on the slowest server, including TLS and SASL.
     var handshake: Duration
@@ -34,10 +37,20 @@ struct FailoverCheck {
     private static let recommendedTick = Duration.milliseconds(500)
     private static let recommendedSyncTimeout = recommendedTick * 3
 
+    /// The finding if a server does not report its role or accept a session.
+    static let unknown = Finding.warning(
+        "cannot check whether a holder survives the failure of a server", "fix the problems above, and run doctor again"
+    )
+
     var findings: [Finding] {
         let members = servers.filter { !$0.isStandalone }
-        return (servers.count > 1 || !members.isEmpty ? [stalledServer] : [])
-            + (members.isEmpty ? [] : [silentLeader(members)])
+        guard listedCount > 1 || !members.isEmpty else { return [] }
+        let findings = [stalledServer] + (members.isEmpty ? [] : [silentLeader(members)])
+        guard listedCount == 1 || servers.count < listedCount else { return findings }
+        let single = Finding.warning(
+            "only one server is listed, so a holder survives its failure only if that name leads to other members too",
+            "list all members in --servers")
+        return [listedCount == 1 ? single : Self.unknown] + findings.filter { if case .ok = $0 { false } else { true } }
     }
 
     private var stalledServer: Finding {
@@ -114,7 +127,8 @@ struct FailoverCheck {
                 return slower.survives(holder, afterSyncTimeout: wait)
             }
         }
-        return timeout.map(TimeoutCheck(servers: servers).advice(toUse:))
+        let inApplications = holders.contains { $0.killAfter == nil && !survives($0, afterSyncTimeout: wait) }
+        return timeout.map { TimeoutCheck(servers: servers).advice(toUse: $0, inApplications: inApplications) }
             ?? "use servers that are closer to this machine"
     }
 }

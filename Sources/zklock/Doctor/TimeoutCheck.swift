@@ -69,7 +69,9 @@ struct TimeoutCheck {
         if let tick, granted < tick * 4 {
             return .failure(
                 "\(text): less than 4 ticks of \(tick.brief), so two clients can hold a lock at the same time",
-                advice(toUse: wanted))
+                advice(toUse: wanted)
+                    + (servers.contains { $0.reportedTick == tick }
+                        ? "" : "; if the tick is shorter, \(Self.allowConf)"))
         }
         guard isTickKnown, let tick else {
             let isAtMinimum = granted > requested || servers.contains { $0.timeouts?.lowerBound == granted }
@@ -95,12 +97,15 @@ struct TimeoutCheck {
         return .ok("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
     }
 
-    func advice(toUse timeout: Duration) -> String {
+    func advice(toUse timeout: Duration, inApplications: Bool = true) -> String {
         let longest = ConnectionOptions.sessionTimeouts.upperBound
         guard timeout <= longest else {
             return "lower tickTime on all members: clients can request a session timeout of at most \(longest.brief)"
         }
-        let use = "use --session-timeout \(Self.argument(timeout)) or more, and set the same timeout in applications"
+        let use =
+            "use --session-timeout \(Self.argument(timeout)) or more"
+            + (inApplications
+                ? ", and set the same timeout in applications" : " with zklock run; applications need no change")
         guard servers.contains(where: { $0.timeouts.map { $0.upperBound < timeout } ?? false }) else { return use }
         return "raise the servers' maxSessionTimeout to at least \(Self.setting(timeout)), then \(use)"
     }

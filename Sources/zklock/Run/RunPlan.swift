@@ -67,8 +67,8 @@ struct RunPlan: Sendable {
         let remedy =
             ConnectionOptions.sessionTimeouts.contains(granted * 2)
             ? "use --session-timeout \(TimeoutCheck.argument(granted * 2))" : "lower the servers' tickTime"
-        return "the servers raised the session timeout from \(requested.brief) to \(granted.brief), probably their "
-            + "minimum of 2 ticks. With less than 4 ticks, two clients can hold \(path) at the same time: \(remedy), "
+        return "the servers raised the session timeout from \(requested.brief) to \(granted.brief), their "
+            + "minimum, which by default is 2 ticks. With less than 4 ticks, two clients can hold \(path) at the same time: \(remedy), "
             + "or check the tick with zklock doctor"
     }
 

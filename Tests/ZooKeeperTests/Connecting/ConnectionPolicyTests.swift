@@ -74,6 +74,12 @@ import ZooKeeperTestKit
         #expect(network.server != nil && network.now <= end + 2400)
     }
 
+    @Test func newSessionWaitsForASlowServerIfTheOthersAreDown() {
+        var network = VirtualNetwork([("a:1", .works(handshake: 3500)), ("b:1", .refuses)])
+        network.run()
+        #expect(network.server == "a:1" && network.handshakes.count == 2)
+    }
+
     @Test func connectionsThatEndImmediatelyAreLimitedToTenASecond() {
         var network = VirtualNetwork([("a:1", .works()), ("b:1", .works())])
         for _ in 0..<3 {

@@ -65,7 +65,8 @@ extension SessionKeeper {
         let limit = targets.count == 1 ? limit / 2 : limit
         let key = SharedProbe.Key(
             stalled: network?.connectedTarget, suspect: suspect, targets: Set(targets),
-            transport: configuration.transport, tls: configuration.tls, sasl: configuration.sasl,
+            sessionTimeout: configuration.sessionTimeout, transport: configuration.transport, tls: configuration.tls,
+            sasl: configuration.sasl,
             credentials: core.withLock { $0.credentials })
         let joined = SharedProbe.join(key) { try? openTemporarySession(to: targets, urgentLimit: limit) { _, _ in } }
         guard let (share, probe) = joined else { return record(forProbe: number) { $0.recordProbeFailure() } }

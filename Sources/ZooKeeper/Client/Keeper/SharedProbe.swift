@@ -12,6 +12,8 @@ final class SharedProbe: Sendable {
         /// The server of a probe that has failed during the same silence.
         var suspect: ServerTarget?
         var targets: Set<ServerTarget>
+        /// It determines how long the probe waits for a silent server.
+        var sessionTimeout: Duration
         var transport: ZooKeeperClient.TransportKind?
         var tls: TLS?
         var sasl: SASL?

@@ -51,8 +51,8 @@ extension ConnectionPolicy {
     private func handshakeLimit(for target: ServerTarget) -> Duration {
         let isRepeated = rotation.silenceCount(of: target) > 0
         // A new session has no lease to keep, and each handshake that it abandons leaves a session on the servers.
-        // However, servers that fail in another way may be replacing this one as their leader.
-        if isRepeated, urgentLimit == nil, rotation.othersWereOnlySilent(besides: target) { return sessionTimeout }
+        // However, do not wait for a leader that the other servers are replacing.
+        if isRepeated, urgentLimit == nil, !rotation.mayBeReplacing(target) { return sessionTimeout }
         return (0..<min(rotation.silenceCount, isRepeated ? 20 : 1)).reduce(baseLimit) { limit, _ in limit * 3 / 2 }
     }
 
@@ -78,6 +78,7 @@ extension ConnectionPolicy {
             server.failureCount += 1
             // A timeout has been a sufficient pause.
             guard failure != .timedOut else { return }
+            if stage != nil { server.mayBeElecting = true }
             // The ensemble is probably electing a leader. Slow down if that takes long.
             let pause = min(Self.retryDelay + sessionTimeout / (server.failureCount > 20 ? 30 : 60), .seconds(1))
             server.retryTime = now + max(pause, isRepeated ? HandshakePolicy.retryDelay : .zero)

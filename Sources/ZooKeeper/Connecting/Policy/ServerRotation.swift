@@ -9,6 +9,8 @@ struct ServerRotation: Sendable {
         var failureCount = 0
         /// How many of those were handshakes without a response.
         var silenceCount = 0
+        /// Whether the server has closed a handshake, as it does during an election.
+        var mayBeElecting = false
     }
 
     private var servers: [Server] = []
@@ -43,9 +45,7 @@ struct ServerRotation: Sendable {
 
     func silenceCount(of target: ServerTarget) -> Int { servers.first { $0.target == target }?.silenceCount ?? 0 }
 
-    func othersWereOnlySilent(besides target: ServerTarget) -> Bool {
-        servers.allSatisfy { $0.target == target || $0.failureCount == $0.silenceCount }
-    }
+    func mayBeReplacing(_ target: ServerTarget) -> Bool { servers.contains { $0.target != target && $0.mayBeElecting } }
 
     mutating func update(_ target: ServerTarget, _ change: (inout Server) -> Void) {
         if let index = servers.firstIndex(where: { $0.target == target }) { change(&servers[index]) }
