@@ -53,7 +53,8 @@ import Testing
         let advised = findings(server, handshake: handshake).compactMap {
             $0.firstMatch(of: /--session-timeout (\d+)s/).flatMap { Int($0.1) }
         }
-        let timeout = try #require(advised.max())
+        let timeout = try #require(advised.first)
+        #expect(Set(advised) == [timeout])
         #expect(findings(server, handshake: handshake, timeout: timeout).allSatisfy { $0.hasPrefix("ok") })
         #expect(findings(server, handshake: handshake).joined().contains("maxSessionTimeout") == (timeout > 40))
     }
@@ -62,6 +63,17 @@ import Testing
         let server = member(tick: 0.5, syncLimit: 3)
         #expect(findings(server, copies: 1).map { $0.hasPrefix("hmm  only one server is listed") } == [true])
         #expect(findings(server, copies: 2, missing: 1) == [FailoverCheck.unknown.text])
+    }
+
+    @Test func largeDataSetNeedsALongerSessionTimeout() {
+        var server = member(tick: 0.5, syncLimit: 3)
+        server.znodeCount = 1_500_000
+        let text = findings(server)[1]
+        #expect(text.hasPrefix("hmm  an application") && text.contains("1500000 znodes") && text.contains("timeout 2"))
+    }
+
+    @Test func veryShortSyncLimitIsReported() {
+        #expect(findings(member(tick: 0.1, syncLimit: 2))[1].contains("raise syncLimit"))
     }
 
     @Test func unknownSyncLimitIsNotApproved() {

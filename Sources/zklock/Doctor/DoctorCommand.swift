@@ -159,7 +159,9 @@ struct DoctorCommand: AsyncParsableCommand {
                     "the tested versions are \(ServerResponse.testedVersions): check for a newer zklock")
             }
             let settings = try? await ServerResponse(server.sendCommand("conf").text)
-            timings.append(await ServerTiming(of: server, settings: settings, mode: mode))
+            var timing = await ServerTiming(of: server, settings: settings, mode: mode)
+            timing.znodeCount = response["Node count"].flatMap { Int32($0) } ?? 0
+            timings.append(timing)
             if let limit = settings?["maxClientCnxns"] {
                 let advice = "each running or waiting zklock needs one"
                 findings.ok(

@@ -36,6 +36,12 @@ struct FailoverCheck {
 
     private static let recommendedTick = Duration.milliseconds(500)
     private static let recommendedSyncTimeout = recommendedTick * 3
+    private static let procedure = "\"Change the tick and syncLimit\" in zk-config/ensemble/RUNBOOK.md"
+
+    private var syncTimeout: Duration? { servers.compactMap(\.syncTimeout).max() }
+    private var znodeCount: Int32 { servers.map(\.znodeCount).max() ?? 0 }
+    /// An estimate of the time in which a new leader writes its snapshot, before it serves requests.
+    private var snapshot: Duration { .microseconds(2) * znodeCount }
 
     /// The finding if a server does not report its role or accept a session.
     static let unknown = Finding.warning(
@@ -60,27 +66,30 @@ struct FailoverCheck {
         }
         return .warning(
             "\(names) can lose a lock if a server stalls: \(reason), and a failover opens two",
-            timeoutAdvice(afterSyncTimeout: nil))
+            timeoutAdvice)
     }
 
     private func silentLeader(_ members: [ServerTiming]) -> Finding {
-        let known = members.compactMap(\.syncTimeout)
-        guard known.count == members.count, let wait = known.max() else {
+        guard members.allSatisfy({ $0.syncTimeout != nil }), let wait = syncTimeout else {
             return .warning(
                 "cannot check whether a holder survives a silent leader, because syncLimit is unknown",
-                "make sure that tickTime times syncLimit is at most \(Self.recommendedSyncTimeout.brief), which it is "
-                    + "not in ZooKeeper's sample configuration, or \(TimeoutCheck.allowConf)")
+                "\(TimeoutCheck.allowConf). With ZooKeeper's sample configuration it does not: see \(Self.procedure)")
         }
-        let reason = "the followers replace it after \(wait.brief)"
+        var reason = "the followers replace it after \(wait.brief)"
+        if snapshot > .milliseconds(100) {
+            reason += ", the new leader needs about \(snapshot.brief) to save \(znodeCount) znodes"
+        }
         guard let names = losers(afterSyncTimeout: wait) else {
-            return .ok("a holder survives a silent leader: \(reason)")
+            guard wait < .seconds(1) else { return .ok("a holder survives a silent leader: \(reason)") }
+            return .warning(
+                "even a brief pause of the leader causes an election: \(reason)",
+                "raise syncLimit until it lasts \(Self.recommendedSyncTimeout.brief)")
         }
         var advice: [String] = []
         if wait > Self.recommendedSyncTimeout, let slowest = members.first(where: { $0.syncTimeout == wait }) {
-            advice.append("set \(Self.settings(for: slowest)) on all members, as the run-book describes")
+            advice.append("set \(Self.settings(for: slowest)) on all members, in the steps of \(Self.procedure)")
         }
-        let shortened = min(wait, Self.recommendedSyncTimeout)
-        if losers(afterSyncTimeout: shortened) != nil { advice.append(timeoutAdvice(afterSyncTimeout: shortened)) }
+        if losers(afterSyncTimeout: min(wait, Self.recommendedSyncTimeout)) != nil { advice.append(timeoutAdvice) }
         return .warning(
             "\(names) can lose a lock if the leader goes silent: \(reason), and opening a session takes "
                 + handshake.brief, advice.joined(separator: "; also "))
@@ -104,7 +113,7 @@ struct FailoverCheck {
     /// - Parameter wait: How long the followers wait for a silent leader, or `nil` if another server has stalled.
     private func survives(_ holder: Holder, afterSyncTimeout wait: Duration?) -> Bool {
         // During the election, the probe can spend one attempt on the old leader.
-        let start = wait.map { $0 + min(holder.step, .seconds(1)) * 1.5 } ?? holder.step
+        let start = wait.map { $0 + snapshot + min(holder.step, .seconds(1)) * 1.5 } ?? holder.step
         // The probe connects and commits twice, and then the session connects and commits.
         return max(start, holder.step) + holder.step / 2 + handshake * 2 + write * 3 <= holder.available
     }
@@ -115,7 +124,9 @@ struct FailoverCheck {
         return losers.map { "\($0.name) (session timeout \($0.sessionTimeout.brief))" }.joined(separator: " and ")
     }
 
-    private func timeoutAdvice(afterSyncTimeout wait: Duration?) -> String {
+    /// One session timeout for both failures, assuming that the advice for the servers is followed too.
+    private var timeoutAdvice: String {
+        let wait = syncTimeout.map { min($0, Self.recommendedSyncTimeout) }
         // Recommend a margin, so that the next measurement does not lead to another warning.
         var slower = self
         (slower.handshake, slower.write) = (handshake * 1.2, write * 1.2)

@@ -9,6 +9,7 @@ struct ServerTiming: Hashable, Sendable {
     var timeouts: ClosedRange<Duration>?
     var isObserver = false
     var isStandalone = false
+    var znodeCount: Int32 = 0
     /// `syncLimit` and `initLimit` as durations, which only the `conf` response of an ensemble's member reports.
     var syncTimeout: Duration?
     var initTimeout: Duration?

@@ -94,7 +94,7 @@ struct TimeoutCheck {
                 "\(text): a crashed holder's locks stay held for that long",
                 "lower the servers' minSessionTimeout, which is in milliseconds")
         }
-        return .ok("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks")
+        return .ok("\(text); \(wanted.brief) would be enough for these round trips and 4 ticks, if no server fails")
     }
 
     func advice(toUse timeout: Duration, inApplications: Bool = true) -> String {
