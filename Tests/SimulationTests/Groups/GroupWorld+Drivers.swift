@@ -36,6 +36,10 @@ extension GroupWorld {
                 hasLocalSuccessor: contenders[id].hasLocalSuccessor, isAwaited: id % 8 != 0)
             contenders[id].emptiesThrough = exit.emptiesThrough.map { (name, $0) }
             if exit.isGrouped { return submit(.leave(node: path.appending(unchecked: name)), for: id) }
+        case .discard(let name):
+            contenders[id].emptiesThrough = nil
+            let request = Request.delete(path.appending(unchecked: name), version: nil)
+            clients[client].requests.append((request, .contender(id, .delete(name, recording: false))))
         case .yield(let own):
             for other in contenders.indices
             where contenders[other].client == client && contenders[other].machine.awaited == own.name {
@@ -175,6 +179,10 @@ extension GroupWorld {
 
     private mutating func deleted(_ name: String, of id: Int, _ result: Result<Void, RequestFailure>) {
         let contender = contenders[id]
+        // This world models only the retry of ``LeftoverNodes``.
+        if case .failure(let failure) = result, failure.mayBeRetried, contender.machine.pendingDeletes[name] == true {
+            return perform(.discard(name), for: id)
+        }
         if case .success = result, let (node, last) = contender.emptiesThrough, node == name {
             clients[contender.client].fastPaths[contender.path]?.recordDelete(sequence: last)
         }

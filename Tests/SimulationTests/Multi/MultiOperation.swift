@@ -33,6 +33,7 @@ enum MultiOperation: Hashable, Sendable {
     case ofGroup(MultiLockMachine.MultiQueueRequest)
     /// A watch that belongs to the client rather than to a state machine. See `UncontendedFastPath`.
     case watchParent(NodePath, attempt: Int)
+    case leftovers(World.Leftovers.Query)
 
     var isListing: Bool {
         switch self {
@@ -50,6 +51,7 @@ enum MultiOperation: Hashable, Sendable {
             let isParent = if case .createParent = question { true } else { false }
             return ServerRequest(question.request(on: paths, .exclusive, .init(acl: isParent ? [.open] : acl)))
         case .watchParent(let path, _): return .get(path, watch: true)
+        case .leftovers(let query): return ServerRequest(query.request)
         }
     }
 
@@ -66,7 +68,7 @@ enum MultiOperation: Hashable, Sendable {
             var result = result
             if case .createParent = question, result.isNodeExistsError { result = .success(.done) }
             return .multi(question.event(result, in: session, count: count, isFirst: isFirst))
-        case .watchParent: return nil
+        case .watchParent, .leftovers: return nil
         }
     }
 }

@@ -33,7 +33,7 @@ struct MultiClient {
     var watchSharers: [MultiWorld.WatchSharer] = []
     /// Writes sent on a lost connection that the leader may still execute.
     var stragglers: [MultiRequest] = []
-    var lateCreates = LateCreates<Void>()
+    var leftovers = World.Leftovers()
     var lastZxid: Int64 = 0
     /// The fast-path state of each queue that this client has used without contention.
     var fastPaths: [NodePath: UncontendedFastPath] = [:]
@@ -64,7 +64,12 @@ extension MultiWorld {
         for actor in observers(of: number) { post(actor, .both(.suspended), of: actors[actor].entry) }
         let failed = clients[number].outstanding
         clients[number].outstanding = []
-        for clientRequest in failed { fail(clientRequest, .connectionLost, isSent: true) }
+        for clientRequest in failed {
+            if case .leftovers(let query) = clientRequest.question {
+                postToLeftovers(number, .response(query, .failure(RequestFailure(.connectionLost))))
+            }
+            fail(clientRequest, .connectionLost, isSent: true)
+        }
         failSharedWatches(number)
     }
 
@@ -82,7 +87,6 @@ extension MultiWorld {
         // server.
         if !setting.hasLateWrites { clients[number].stragglers = [] }
         guard !clients[number].isExpired else { return endSession(number) }
-        checkLateCreates(number, .connected)
         note("client \(number) is connected again")
         if random.chance(50) { catchUp(number) }
         // A server rejects a client that has seen a newer zxid than its own, so it must catch up first.
@@ -99,6 +103,7 @@ extension MultiWorld {
         clients[number].parked = []
         clients[number].outstanding = parked
         clients[number].toServer = parked
+        postToLeftovers(number, .connected)
         for actor in observers(of: number) { post(actor, .both(.connected), of: actors[actor].entry) }
     }
 
@@ -143,6 +148,7 @@ extension MultiWorld {
                 clientRequest.actor,
                 clientRequest.question.post(answer, session: session, count: count, isFirst: isFirst),
                 of: clientRequest.entry)
+            if case .leftovers(let query) = clientRequest.question { postToLeftovers(number, .response(query, answer)) }
             completeSharedWatches(of: clientRequest, answer.map { _ in }, number)
         case .event(let event):
             clients[number].lastZxid = max(clients[number].lastZxid, servers[number].tree.lastZxid)

@@ -215,6 +215,7 @@ extension MultiWorld {
         case .awaitSession: enter(actor)
         case .reportOrphan(let name, let failure): report(.failure, "a\(actor) leaves \(name) behind: \(failure.code)")
         case .abandonCreate(let prefix): abandonCreate(prefix, actor)
+        case .discard(let name): discard(name, in: 0, actor)
         case .end: ended(actor)
         default: break
         }
@@ -233,7 +234,7 @@ extension MultiWorld {
         case .verify(let nodes, let step): send(actor, .ofGroup(.verify(nodes, step: step)))
         case .removeAll(let nodes, let recording, let first):
             send(actor, .ofGroup(.removeAll(nodes, recording: recording)), first: first)
-        case .remove(let node): send(actor, .ofGroup(.remove(node)))
+        case .discard(let node): discard(node.name, in: node.queue, actor)
         case .inQueue(let queue, let action): perform(action, actor, in: queue)
         case .pause(let pause, let step): actors[actor].pauses.append((.multi(.paused(step: step)), pause))
         case .grant(let nodes, let czxid):
@@ -246,13 +247,6 @@ extension MultiWorld {
         case .end: ended(actor)
         case .notifyRevocation: break
         }
-    }
-
-    private mutating func abandonCreate(_ prefix: String, _ actor: Int) {
-        for path in actors[actor].paths {
-            checkLateCreates(actors[actor].client, .abandoned(path.appending(unchecked: prefix), ()))
-        }
-        if setting.hasLateWrites { abandonedPrefixes.append(prefix) }
     }
 
     private mutating func granted(_ actor: Int, _ nodes: [NodePath], _ czxid: Int64) {

@@ -61,23 +61,6 @@ extension MultiWorld {
         clients[client].stragglers = earlier
     }
 
-    /// Runs a client's ``LateCreates`` directly against the leader's tree. ``World`` also models its messages.
-    mutating func checkLateCreates(_ client: Int, _ event: LateCreates<Void>.Event) {
-        guard setting.hasLateWrites else { return }
-        for action in clients[client].lateCreates.handle(event) {
-            switch action {
-            case .send(.children(let path, _)):
-                let names = tree.nodes[path]?.children.map { String($0.name) }.sorted() ?? []
-                checkLateCreates(client, .response(.success(.children(names, Stat()))))
-            case .send: checkLateCreates(client, .response(.success(.done)))
-            case .remove(let node, _):
-                lateNodesRemoved += 1
-                write(.delete(node, version: nil), session: clients[client].session, origin: nil)
-            case .startTimer, .reportOverflow: break
-            }
-        }
-    }
-
     /// Discards the log entries that all servers have applied.
     mutating func trim() {
         guard let least = servers.map(\.applied).min(), least > 0 else { return }

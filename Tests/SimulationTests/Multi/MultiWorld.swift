@@ -96,9 +96,9 @@ struct MultiWorld {
     var groupGrantsWithoutList = 0
     /// The number of faults injected.
     var faultCount = 0
-    /// The number of znodes that ``LateCreates`` has removed.
+    /// The number of znodes that ``LeftoverNodes`` has removed.
     var lateNodesRemoved = 0
-    /// The name prefixes of the znodes that ``LateCreates`` is responsible for.
+    /// The name prefixes of the znodes that ``LeftoverNodes`` is responsible for.
     var abandonedPrefixes: [String] = []
     var violation: Violation?
     var lastConnection = 0

@@ -157,7 +157,7 @@ extension World {
             if case .failed(let failure, let operation) = departure {
                 find("fails: \(failure.code) \(failure.detail) (\(operation))")
             }
-        case .delete(let name, _):
+        case .delete(let name, _), .discard(let name):
             if !contender.uuids.contains(where: { name.hasPrefix("_c_\($0.dropLast())") }) {
                 find("deletes \(name), which is not its own")
             }

@@ -188,6 +188,9 @@ extension World {
                 }
             eventQueue.add(.paused(contender: number, entry: entry, step: step), at: now + length)
         case .abandonCreate(let prefix): abandonCreate(prefix, number)
+        case .discard(let name):
+            let discarder = Discarder(contender: number, entry: entry)
+            postToLeftovers(client, .discarded(Self.path.appending(unchecked: name), discarder))
         case .awaitSession: enter(number)
         case .end:
             contenders[number].isObserving = false

@@ -26,8 +26,7 @@ struct Client {
         /// The watch on the lock path with the given attempt number. See `UncontendedFastPath`.
         case vacancy(Int)
         case read
-        case lateCreates(client: Int, session: Int64)
-        case lateRemoval(client: Int, session: Int64)
+        case leftovers(client: Int, session: Int64, World.Leftovers.Query)
         case proof(of: [String])
 
         var isProof: Bool { if case .proof = self { true } else { false } }
@@ -77,7 +76,7 @@ struct Client {
     var lastRenewal: Int64 = 0
     var frozenUntil: Int64 = 0
     var attempts = 0
-    var lateCreates = LateCreates<Void>()
+    var leftovers = World.Leftovers()
     /// The member that the client most recently left early, until it returns there.
     var abandonedMember: MemberID?
     /// Whether the client has left a member early and has not completed a quorum write since.
@@ -224,7 +223,7 @@ extension World {
         clients[number].parked = []
         for request in parked { send(request, number) }
         countReturn(number, connection)
-        if !injectedBugs.checksLateCreatesOnce { postToLateCreates(number, .connected) }
+        if !injectedBugs.checksLateCreatesOnce { postToLeftovers(number, .connected) }
         for contender in attached(to: number) { post(contender, .connected, of: contenders[contender].entry) }
     }
 
@@ -250,7 +249,7 @@ extension World {
             handleMissingNode(index, of: provenNodes, number)
         }
         if request.request.isWrite, result.code == nil { countCompletedMove(number) }
-        completeLateCreatesRequest(request, result.mapError { RequestFailure($0.code) })
+        completeLeftoversRequest(request, result.mapError { RequestFailure($0.code) })
         if case .vacancy(let attempt) = request.sender { handleParentWatchResponse(number, attempt, request, result) }
         if case .contender(let contender, let entry, let operation) = request.sender {
             clients[number].watches.add(.contender(contender, entry: entry, operation), for: request.request, result)
@@ -289,7 +288,7 @@ extension World {
     }
 
     mutating func fail(_ request: Client.Request, _ code: ZooKeeperError.Code, isSent: Bool) {
-        completeLateCreatesRequest(request, .failure(RequestFailure(code)))
+        completeLeftoversRequest(request, .failure(RequestFailure(code)))
         guard !request.isAbandoned, case .contender(let contender, let entry, let operation) = request.sender else {
             return
         }

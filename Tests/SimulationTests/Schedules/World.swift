@@ -17,7 +17,8 @@ struct World {
         case giveUp(contender: Int)
         case bodyEnds(contender: Int)
         case downgrade(contender: Int)
-        case lateCreatesTimer(client: Int, session: Int64)
+        case leftoversTimer(client: Int, session: Int64)
+        case leftoversPause(client: Int, session: Int64)
         case resume(ForwardingQueue, MemberID)
         case runElections
         case fault(Fault)
@@ -239,8 +240,10 @@ struct World {
         case .giveUp(let contender): giveUp(contender)
         case .bodyEnds(let contender): endBody(contender)
         case .downgrade(let contender): downgrade(contender)
-        case .lateCreatesTimer(let client, let session):
-            if clients[client].session == session { postToLateCreates(client, .timerFired) }
+        case .leftoversTimer(let client, let session):
+            if clients[client].session == session { postToLeftovers(client, .timerFired) }
+        case .leftoversPause(let client, let session):
+            if clients[client].session == session { postToLeftovers(client, .paused) }
         case .resume(let queue, let member): resume(queue, of: member)
         case .runElections: runElections()
         case .fault(let fault): inject(fault)

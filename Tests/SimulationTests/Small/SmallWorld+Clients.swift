@@ -37,6 +37,13 @@ extension SmallWorld {
         let failure = RequestFailure(
             code, outcomeIsUnknown: isSent && clientRequest.operation.isWrite, wasNeverSent: !isSent)
         guard contenders[Int(clientRequest.contender)].entry == clientRequest.entry else { return }
+        // This world models only the retry of ``LeftoverNodes``, which waits for the next connection.
+        let contender = contenders[Int(clientRequest.contender)]
+        if case .ofMachine(.delete(let name, _)) = clientRequest.operation,
+            contender.machine.pendingDeletes[name] == true
+        {
+            return submit(clientRequest, contender.client)
+        }
         post(Int(clientRequest.contender), clientRequest.operation.event(.failure(failure)))
     }
 
@@ -176,6 +183,10 @@ extension SmallWorld {
         case .pause(let pause, let step):
             // Drop older pauses. They would fire with a stale step and have the same effect as this one.
             contenders[number].pauses = [(step, pause)]
+        case .discard(let name):
+            let operation = QueueOperation.ofMachine(.delete(name, recording: false))
+            submit(
+                SmallRequest(contender: UInt8(number), entry: contenders[number].entry, operation: operation), client)
         case .awaitSession: enter(number)
         case .notifyDowngrade(.success(let own)): contenders[number].own = own
         case .reportExit(let departure, _):

@@ -57,11 +57,10 @@ extension SmallWorld {
             hash.add(machine.replacement.map { $0.isInFlight ? 1 : 2 } ?? 3)
         }
         var sum: UInt64 = 0
-        for (name, removal) in machine.pendingDeletes.entries {
+        for (name, isDiscarded) in machine.pendingDeletes.entries {
             var one = hash.fresh
             add(name, to: &one)
-            one.add(removal.isInFlight)
-            one.add(removal.recording)
+            one.add(isDiscarded)
             sum &+= one.value
         }
         machine.watches.forEach { name, progress in

@@ -123,7 +123,8 @@ extension TurnWorld {
             post(number, node, .enter(uuid: uuid(number, node), isConnected: true))
         case .end: processes[number].contenders[node] = nil
         case .pause(_, let step): post(number, node, .paused(step: step))
-        case .notifyDowngrade, .notifyRevocation, .abandonCreate, .reportOrphan, .reportTouchFailure, .positionLost:
+        case .notifyDowngrade, .notifyRevocation, .abandonCreate, .discard, .reportOrphan, .reportTouchFailure,
+            .positionLost:
             break
         }
     }

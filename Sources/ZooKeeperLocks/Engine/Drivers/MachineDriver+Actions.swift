@@ -44,12 +44,7 @@ extension MachineDriver {
 
     func pause(_ pause: QueueMachine.Pause, of entry: Entry?, _ event: Machine.Event) {
         let timeout = entry?.session.timeout ?? client.configuration.sessionTimeout
-        let length: Duration =
-            switch pause {
-            case .backOff(let attempt): min(.seconds(1), .milliseconds(10) * (1 << min(attempt, 7)))
-            case .untilNextQuorumWrite: timeout / 12
-            }
-        TimerThread.shared.schedule(at: .now + length) { [self] in post(event, of: entry) }
+        TimerThread.shared.schedule(at: .now + pause.length(timeout)) { [self] in post(event, of: entry) }
     }
 
     /// Runs `body` later, unless the contender ends first; see ``DeferredWork``.
@@ -65,24 +60,11 @@ extension MachineDriver {
         guard let session = entry?.session else { return }
         let isKey = configuration.keyedParent != nil
         for path in paths {
-            session.abandonCreate(of: path.appending(unchecked: prefix)) { node in
-                session.deleteInBackground(node) {
-                    guard isKey else { return }
-                    session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
-                }
+            session.abandonCreate(of: path.appending(unchecked: prefix)) { _ in
+                guard isKey else { return }
+                session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
             }
         }
-    }
-
-    func reportOrphan(_ name: String, in path: NodePath, _ failure: RequestFailure, _ entry: Entry?) {
-        if failure.code == .notAuthorized { entry?.services.orphans.add(name, at: path) }
-        entry?.session.countOrphan(path.appending(unchecked: name), isNameKnown: ContenderName(name) != nil)
-        client.configuration.logger.report(
-            .error, "could not delete a contender's znode; it remains until the session ends",
-            metadata: [
-                "zookeeper.lock.path": "\(path)", "zookeeper.lock.node": "\(name)",
-                "zookeeper.lock.error": "\(failure.code)",
-            ])
     }
 }
 

@@ -23,10 +23,10 @@ extension MultiLockDriver {
         case .flush(let step): submit(.flush(step: step), entry)
         case .verify(let nodes, let step): verify(nodes, step, entry)
         case .removeAll(let nodes, let recording, let first): removeAll(nodes, recording, first, entry)
-        case .remove(let node): submit(.remove(node), entry)
         case .inQueue(let queue, let action):
             if let queueRequest = QueueMachine.QueueRequest(action) { send(queueRequest, in: queue, entry) }
-        case .pause, .grant, .lose, .notifyRevocation, .reportExit, .awaitSession, .abandonCreate, .reportOrphan, .end:
+        case .pause, .grant, .lose, .notifyRevocation, .reportExit, .awaitSession, .abandonCreate, .discard,
+            .reportOrphan, .end:
             break
         }
     }

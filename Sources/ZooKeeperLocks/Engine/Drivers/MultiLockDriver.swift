@@ -114,7 +114,8 @@ final class MultiLockDriver: MachineDriver {
             unpinPaths()
             ticket.requestAdmission()
         case .abandonCreate(let prefix): abandonCreate(prefix, entry)
-        case .reportOrphan(let node, let failure): reportOrphan(node.name, in: paths[node.queue], failure, entry)
+        case .discard(let node): entry?.session.discard(path(node)) { _ in entry?.post(.removed(node)) }
+        case .reportOrphan(let node, let failure): entry?.session.reportOrphan(path(node), isNameKnown: false, failure)
         case .end:
             unpinPaths()
             end()
@@ -123,7 +124,7 @@ final class MultiLockDriver: MachineDriver {
             pause(length, of: entry, .inQueue(queue, .paused(step: step)))
         case .inQueue(_, .yield(let own)): prepareHandoff(of: own, entry)
         case .inQueue(let queue, .notifyPosition(let own, let view)): notifyPosition(own, view, in: paths[queue])
-        case .create, .list, .readLayout, .createParents, .readCzxid, .flush, .verify, .removeAll, .remove, .inQueue:
+        case .create, .list, .readLayout, .createParents, .readCzxid, .flush, .verify, .removeAll, .inQueue:
             if let entry { send(action, entry) }
         }
     }

@@ -121,7 +121,8 @@ final class QueueDriver: MachineDriver {
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
         case .awaitSession: ticket.requestAdmission()
         case .abandonCreate(let prefix): abandonCreate(prefix, entry)
-        case .reportOrphan(let name, let failure): reportOrphan(name, in: path, failure, entry)
+        case .discard(let name): entry?.session.discard(node(name)) { entry?.post(.deleted(name: name, $0)) }
+        case .reportOrphan(let name, let failure): entry?.session.reportOrphan(node(name), isNameKnown: false, failure)
         case .reportTouchFailure(let name, let failure):
             client.configuration.logger.report(
                 .error,

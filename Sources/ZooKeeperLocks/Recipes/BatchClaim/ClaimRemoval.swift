@@ -51,7 +51,7 @@ struct ClaimRemoval: Sendable {
     func startIfClaimArrives() {
         var removal = self
         removal.claimMayArriveLate = false
-        session.abandonCreate(of: paths.marker) { [removal] _ in removal.start() }
+        session.abandonCreate(of: paths.marker, deletes: false) { [removal] _ in removal.start() }
     }
 
     private func submit(_ operations: [Transaction.Operation], _ done: @escaping @Sendable () -> Void) {
@@ -106,7 +106,7 @@ extension ClaimRemoval {
     private func removeOrphanedClaim(_ done: @escaping @Sendable () -> Void) {
         let deadline = ContinuousClock.now + requestTimeout
         @Sendable func ended(_ result: RequestResult, retry: ClaimRemoval) {
-            guard case .failure(let failure) = result, failure.isTransient || failure.outcomeIsUnknown else {
+            guard case .failure(let failure) = result, failure.mayBeRetried else {
                 return done()
             }
             if case .ended = session.connectionStatus { return done() }

@@ -162,7 +162,8 @@ import ZooKeeperTestKit
         try await InterceptedEnsemble().with { client, interceptor in
             let lock = try client.lock("/lock")
             let node = try await lock.withLock { $0.node }
-            try #require(client.currentSession).services.orphans.add(String(node.name), at: lock.path)
+            let leftovers = try #require(client.currentSession).services.leftovers
+            leftovers.state.withLock { $0.nodes.orphans[lock.path] = [String(node.name)] }
             let deletes = Recorder<Bool>()
             interceptor.setRule { request in
                 if request.deletes(node) { deletes.append(true) }

@@ -36,7 +36,7 @@ final class PathPins: Sendable {
         session.submitCounted(.create(node, data: [], mode: .ephemeral, acl: acl), deadline: deadline) {
             [self] result in
             if case .failure(let failure) = result {
-                if failure.outcomeIsUnknown { abandon(node) }
+                if failure.outcomeIsUnknown { session.abandonCreate(of: node) }
                 if failure.code == .tooManyEphemeralNodes {
                     // The session may be counting znodes that other clients have deleted.
                     guard hasAudited else {
@@ -54,7 +54,7 @@ final class PathPins: Sendable {
                 if pins?[path] == nil { pins?[path] = node }
                 return pins?[path] == node
             }
-            if !isNeeded { remove(node) }
+            if !isNeeded { session.discard(node) }
             completion(.success(()))
         }
     }
@@ -62,14 +62,6 @@ final class PathPins: Sendable {
     /// Deletes the pins, and any that are still being created.
     func removeAll() {
         guard let nodes = pins.withLock({ $0.take() }) else { return }
-        for node in nodes.values { remove(node) }
-    }
-
-    private func remove(_ node: NodePath) {
-        session.deleteInBackground(node)
-    }
-
-    private func abandon(_ node: NodePath) {
-        session.abandonCreate(of: node) { [session] in session.deleteInBackground($0) }
+        for node in nodes.values { session.discard(node) }
     }
 }

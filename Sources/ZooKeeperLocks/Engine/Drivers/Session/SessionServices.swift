@@ -15,8 +15,7 @@ final class SessionServices: Sendable {
     let localHandoff = LocalHandoff()
     let keys = KeyPaths()
     let deferredWork = DeferredWork()
-    let lateCreates = LateCreatesDriver()
-    let orphans = OrphanedNodes()
+    let leftovers = LeftoverNodesDriver()
     /// Each session has its own seed, so that copies of one process image do not produce the same names.
     let uuids = Locked(RandomUUID.Series())
     fileprivate let unfinished = Locked((stoppingHolders: 0, cleanups: 0))
@@ -37,11 +36,7 @@ extension SessionServices: SessionDelegate {
     func sessionDidDisconnect(_ session: Session) { fastPaths.disconnected(in: session) }
     func session(_ session: Session, willShutDown stage: ShutdownStage) { admission.shutDown(stage, in: session) }
     func sessionWillClose() { deferredWork.runBeforeClose() }
-
-    func sessionDidEnd(_ session: Session) {
-        orphans.sessionEnded()
-        admission.sessionEnded(session)
-    }
+    func sessionDidEnd(_ session: Session) { admission.sessionEnded(session) }
 }
 
 extension Session {

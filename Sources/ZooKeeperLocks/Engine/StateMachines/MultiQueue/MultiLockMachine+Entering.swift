@@ -113,7 +113,7 @@ extension MultiLockMachine {
                 .foreignNode(names[0]),
                 "exists",
                 leaving: names)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+        case .failure(let failure) where failure.mayBeRetried:
             // Recover with new listings, because those from the lost connection may be out of date.
             retryLater(.recover)
         case .failure(let failure) where failure.code == .noNode:

@@ -72,7 +72,7 @@ extension MultiLockMachine {
                 actions.append(.inQueue(queue, action))
             case .create, .createParents, .flush, .abandonCreate, .readNode:
                 if injectedBugs.reentersOnlyOneQueue { actions.append(.inQueue(queue, action)) }
-            case .touch, .replace, .notifyDowngrade, .verify, .delete, .yield, .reportExit, .awaitSession,
+            case .touch, .replace, .notifyDowngrade, .verify, .delete, .discard, .yield, .reportExit, .awaitSession,
                 .reportOrphan, .reportTouchFailure, .end:
                 // Ignored, because this machine makes these decisions for all queues together.
                 break
@@ -120,7 +120,7 @@ extension MultiLockMachine {
             pause(.untilNextQuorumWrite)
         case .failure(let failure) where failure.code == .noNode:
             begin(.recover)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+        case .failure(let failure) where failure.mayBeRetried:
             retryLater(.verify)
         case .failure(let failure):
             exitReason = .failed(failure, operation: "check")
@@ -135,7 +135,6 @@ extension MultiLockMachine {
         isConnected = true
         forwardToAll(.connected)
         if case .awaitingRetry(let next) = phase { begin(next) }
-        retryPendingDeletes()
     }
 
     mutating func suspended() {
@@ -147,7 +146,7 @@ extension MultiLockMachine {
 
     mutating func sessionEnded(_ code: ZooKeeperError.Code) {
         isConnected = false
-        pendingDeletes = [:]
+        pendingDeletes = []
         let before = phase
         switch before {
         case .ended:
@@ -222,8 +221,8 @@ extension QueueMachine {
 
 // MARK: - Leaving the queues
 
-/// Handles leaving all queues. The contender deletes only its own znodes, in one transaction or, if some are already
-/// missing, one at a time. It retries until all of them are deleted or the session ends.
+/// Handles leaving all queues. The contender deletes only its own znodes, in one transaction. If that fails,
+/// for example because one is already missing, ``LeftoverNodes`` deletes them separately.
 extension MultiLockMachine {
     mutating func giveUp(_ reason: QueueMachine.ExitReason) {
         guard exitReason == nil else { return }
@@ -264,7 +263,7 @@ extension MultiLockMachine {
         resetQueues()
         transition(to: .leaving(isReturning: isReturning))
         guard !nodes.isEmpty else { return finishIfClean() }
-        for node in nodes { pendingDeletes[node] = true }
+        pendingDeletes = Set(nodes)
         actions.append(.removeAll(nodes, recording: recording, first: first))
         if !isConnected { reportExit() }
     }
@@ -281,47 +280,13 @@ extension MultiLockMachine {
 
     mutating func removedAll(_ result: Result<Void, RequestFailure>) {
         guard case .leaving = phase else { return }
-        switch result {
-        case .success:
-            pendingDeletes = [:]
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            for node in pendingDeletes.keys { pendingDeletes[node] = false }
-            attempts += 1
-            pause(.backOff(attempt: attempts))
-        case .failure:
-            // Either a znode was already missing or the contender has no permission to write to a parent. Delete the
-            // znodes one at a time.
-            for node in pendingDeletes.keys { pendingDeletes[node] = false }
-            retryPendingDeletes()
-        }
+        if case .success = result { pendingDeletes = [] }
+        actions += pendingDeletes.sorted { ($0.queue, $0.name) < ($1.queue, $1.name) }.map(Action.discard)
         finishIfClean()
     }
 
-    mutating func retryPendingDeletes() {
-        for node in pendingDeletes.keys.sorted(by: { ($0.queue, $0.name) < ($1.queue, $1.name) })
-        where pendingDeletes[node] == false {
-            pendingDeletes[node] = true
-            actions.append(.remove(node))
-        }
-    }
-
-    mutating func removed(_ node: Node, _ result: Result<Void, RequestFailure>) {
-        guard pendingDeletes[node] != nil else { return }
-        switch result {
-        case .success:
-            pendingDeletes[node] = nil
-        case .failure(let failure) where failure.code == .noNode:
-            // A retry also returns `noNode` if the first request succeeded but its response was lost.
-            pendingDeletes[node] = nil
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            pendingDeletes[node] = false
-            attempts += 1
-            actions.append(.pause(.backOff(attempt: attempts), step: step))
-        case .failure(let failure):
-            pendingDeletes[node] = nil
-            actions.append(.reportOrphan(node, failure))
-        }
-        finishIfClean()
+    mutating func removed(_ node: Node) {
+        if pendingDeletes.remove(node) != nil { finishIfClean() }
     }
 
     private mutating func finishIfClean() {

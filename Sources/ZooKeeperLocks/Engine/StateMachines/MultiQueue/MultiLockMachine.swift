@@ -41,7 +41,8 @@ struct MultiLockMachine: Sendable {
         case flushed(step: Int, Result<Void, RequestFailure>)
         case verified(step: Int, Result<Void, RequestFailure>)
         case removedAll(Result<Void, RequestFailure>)
-        case removed(Node, Result<Void, RequestFailure>)
+        /// ``LeftoverNodes`` has finished with a discarded znode.
+        case removed(Node)
         /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
         case nodeMissing(Node)
@@ -69,14 +70,15 @@ struct MultiLockMachine: Sendable {
         case readCzxid(Node, step: Int)
         /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
-        /// Leave an entry transaction that has not been executed to ``LateCreates``.
+        /// Leave an entry transaction that has not been executed to ``LeftoverNodes``.
         case abandonCreate(prefix: String)
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case verify([Node], step: Int)
         /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the
         /// last head. `first` lists the queues in which the znode was known to be first.
         case removeAll([Node], recording: [Int], first: [Int] = [])
-        case remove(Node)
+        /// Leave a znode whose delete has failed to ``LeftoverNodes``.
+        case discard(Node)
         /// An action from the machine of one queue.
         case inQueue(Int, QueueMachine.Action)
         case pause(QueueMachine.Pause, step: Int)
@@ -158,8 +160,8 @@ struct MultiLockMachine: Sendable {
     /// The queue that caused the exit.
     var exitQueue: Int?
     var hasReportedExit = false
-    /// The znodes that still have to be deleted. The value is true while a delete request is in flight.
-    var pendingDeletes: [Node: Bool] = [:]
+    /// The znodes that still have to be deleted.
+    var pendingDeletes: Set<Node> = []
     /// One machine for each queue. The array is empty until all of the contender's znodes are known.
     var queues: [QueueMachine] = []
     /// The name of the contender's znode in each queue.
@@ -209,7 +211,7 @@ struct MultiLockMachine: Sendable {
         case .flushed(step, let result): flushed(result)
         case .verified(step, let result): verified(result)
         case .removedAll(let result): removedAll(result)
-        case .removed(let node, let result): removed(node, result)
+        case .removed(let node): removed(node)
         case .inQueue(let queue, let event): forward(event, to: queue)
         case .nodeMissing(let node): nodeMissing(node)
         case .leaseEnded(let reason): leaseEnded(reason)
@@ -280,13 +282,11 @@ struct MultiLockMachine: Sendable {
     }
 
     private mutating func paused(_ step: Int) {
-        if step == self.step {
-            switch phase {
-            case .awaitingRetry(let next), .delayed(let next): begin(next)
-            default: break
-            }
+        guard step == self.step else { return }
+        switch phase {
+        case .awaitingRetry(let next), .delayed(let next): begin(next)
+        default: break
         }
-        retryPendingDeletes()
     }
 }
 
@@ -314,7 +314,6 @@ extension MultiLockMachine {
         case flush(step: Int)
         case verify([Node], step: Int)
         case removeAll([Node], recording: [Int])
-        case remove(Node)
     }
 }
 
@@ -349,7 +348,6 @@ extension MultiLockMachine.MultiQueueRequest {
                 operations.append(.set(paths[node.queue], data: ParentData.recording(node.name), version: nil))
             }
             return .commit(operations)
-        case .remove(let node): return .delete(path(node), version: nil)
         }
     }
 
@@ -387,7 +385,6 @@ extension MultiLockMachine.MultiQueueRequest {
         case .flush(let step): return .flushed(step: step, done)
         case .verify(_, let step): return .verified(step: step, done)
         case .removeAll: return .removedAll(done)
-        case .remove(let node): return .removed(node, done)
         }
     }
 }

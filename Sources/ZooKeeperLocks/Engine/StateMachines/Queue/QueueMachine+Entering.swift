@@ -127,7 +127,7 @@ extension QueueMachine {
         case .success:
             parentAttempts += 1
             begin(.enter)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown: retryLater(.createParents)
+        case .failure(let failure) where failure.mayBeRetried: retryLater(.createParents)
         case .failure(let failure): fail(failure, "create")
         }
     }
@@ -217,6 +217,9 @@ extension RequestFailure {
         default: false
         }
     }
+
+    /// Whether a request that is safe to repeat should be sent again.
+    var mayBeRetried: Bool { isTransient || outcomeIsUnknown }
 }
 
 // MARK: - Recovering from a lost response
@@ -224,7 +227,7 @@ extension RequestFailure {
 /// Determines whether the contender's znode exists after the response to its create request was lost.
 ///
 /// The contender first sends a quorum write, and then lists the queue. If the listing contains its znode and the current
-/// session owns that znode, the contender adopts it. Otherwise the contender leaves the request to ``LateCreates``, and
+/// session owns that znode, the contender adopts it. Otherwise the contender leaves the request to ``LeftoverNodes``, and
 /// continues with another UUID. It therefore never has two znodes with the same UUID.
 extension QueueMachine {
     mutating func flushed(_ result: Result<Void, RequestFailure>) {
@@ -287,7 +290,7 @@ extension QueueMachine {
         case .success((let czxid, _)):
             let own = OwnNode(name: name, czxid: czxid)
             exitReason == nil ? decide(own, queue) : leave(own)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+        case .failure(let failure) where failure.mayBeRetried:
             retryLater(.adopt(name: name, queue: queue))
         case .failure(let failure) where failure.code == .noNode:
             exitReason == nil ? begin(.enter) : finish()

@@ -40,7 +40,7 @@ extension QueueMachine {
             pause(.untilNextQuorumWrite)
         case .failure(let failure) where failure.code == .noNode:
             begin(.enter)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+        case .failure(let failure) where failure.mayBeRetried:
             retryLater(.verify(own))
         case .failure(let failure):
             exitReason = .failed(failure, operation: "check")

@@ -1,7 +1,7 @@
 import ZooKeeper
 
-/// Handles leaving the queue. The contender deletes only its own znodes, and retries until they are deleted or the
-/// session ends.
+/// Handles leaving the queue. The contender deletes only its own znodes, and ends when they are deleted or the session
+/// ends.
 extension QueueMachine {
     mutating func giveUp(_ reason: ExitReason) {
         guard exitReason == nil else { return }
@@ -76,19 +76,13 @@ extension QueueMachine {
     // MARK: Deleting znodes
 
     mutating func remove(_ name: String, recording: Bool = false) {
-        pendingDeletes[name] = PendingDelete(isInFlight: true, recording: recording)
+        pendingDeletes[name] = false
         actions.append(.delete(name, recording: recording))
     }
 
-    mutating func retryPendingDeletes() {
-        for name in pendingDeletes.entries.filter({ !$0.value.isInFlight }).map(\.key).sorted() { remove(name) }
-    }
-
     mutating func deleted(_ name: String, _ result: Result<Void, RequestFailure>) {
-        guard let removal = pendingDeletes[name] else { return }
+        guard let isDiscarded = pendingDeletes[name] else { return }
         switch result {
-        case .success:
-            pendingDeletes[name] = nil
         case .failure(let failure) where failure.code == .noNode:
             // A retry also returns `noNode` if the first request succeeded but its response was lost.
             pendingDeletes[name] = nil
@@ -96,17 +90,11 @@ extension QueueMachine {
             if exitReason == .released, let reader = ContenderName(name)?.downgraded, pendingDeletes[reader] == nil {
                 remove(reader)
             }
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
-            pendingDeletes[name]?.isInFlight = false
-            attempts += 1
-            actions.append(.pause(.backOff(attempt: attempts), step: step))
-        case .failure where removal.recording:
-            // The contender has no permission to write to the parent, so delete the znode without recording the last
-            // head.
-            remove(name)
-        case .failure(let failure):
+        case .failure where !isDiscarded:
+            pendingDeletes[name] = true
+            actions.append(.discard(name))
+        case .success, .failure:
             pendingDeletes[name] = nil
-            actions.append(.reportOrphan(name, failure))
         }
         finishIfClean()
     }

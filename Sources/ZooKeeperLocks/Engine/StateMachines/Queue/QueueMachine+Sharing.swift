@@ -37,7 +37,7 @@ extension QueueMachine {
         switch result {
         case .success:
             touch = nil
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown || failure.code == .badVersion:
+        case .failure(let failure) where failure.mayBeRetried || failure.code == .badVersion:
             touch = .due
             attempts += 1
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }
@@ -83,7 +83,7 @@ extension QueueMachine {
         case .failure(let failure) where failure.code == .nodeExists:
             // An earlier attempt succeeded but its response was lost. No other contender can have this name.
             replaced(own, by: name, isLost)
-        case .failure(let failure) where failure.isTransient || failure.outcomeIsUnknown:
+        case .failure(let failure) where failure.mayBeRetried:
             replacement?.isInFlight = false
             attempts += 1
             if isConnected { actions.append(.pause(.backOff(attempt: attempts), step: step)) }

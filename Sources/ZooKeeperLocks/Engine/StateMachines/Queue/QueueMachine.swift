@@ -45,12 +45,6 @@ struct QueueMachine: Sendable {
         static let shuttingDown = ExitReason.failed(.shuttingDown, operation: "acquire")
     }
 
-    /// The state of a delete request that has not succeeded yet.
-    struct PendingDelete: Hashable, Sendable {
-        var isInFlight: Bool
-        var recording: Bool
-    }
-
     /// A placeholder for a child's name that refers to the parent's whole list of children.
     static let allChildren = ""
     /// The step number reserved for the final listing that a contender requests as it leaves.
@@ -64,9 +58,9 @@ struct QueueMachine: Sendable {
     /// this machine never creates a znode itself.
     let isPartOfMultiLock: Bool
     let injectedBugs: InjectedBugs
-    /// Changes at most once, when a writer downgrades to a reader.
     /// Whether the driver needs the position of a contender that is alone in its queue.
     var reportsUncontendedPosition = true
+    /// Changes at most once, when a writer downgrades to a reader.
     var policy: QueuePolicy
 
     // The current phase and outstanding requests.
@@ -92,8 +86,8 @@ struct QueueMachine: Sendable {
     var uuid = ""
     /// The contender's znode, if it is known to be permanently first in the queue.
     var firstNode: ContenderName?
-    /// The znodes that still have to be deleted, by name.
-    var pendingDeletes = SmallDictionary<String, PendingDelete>()
+    /// The znodes that still have to be deleted, by name. The value is true once ``LeftoverNodes`` has taken over.
+    var pendingDeletes = SmallDictionary<String, Bool>()
 
     // What is known about the queue and its parent znode.
 
@@ -268,7 +262,6 @@ struct QueueMachine: Sendable {
         }
         touchIfDue()
         replaceIfDue()
-        retryPendingDeletes()
     }
 
     // MARK: Session
@@ -284,7 +277,6 @@ struct QueueMachine: Sendable {
         }
         touchIfDue()
         replaceIfDue()
-        retryPendingDeletes()
     }
 
     private mutating func suspended() {
@@ -447,12 +439,14 @@ extension QueueMachine {
         /// either been executed or is rejected for as long as the session stays on this server. `sync` gives no such
         /// guarantee, because even a deposed leader responds to it.
         case flush(step: Int)
-        /// Leave a create request that has not been executed to ``LateCreates``.
+        /// Leave a create request that has not been executed to ``LeftoverNodes``.
         case abandonCreate(prefix: String)
         case readNode(String, step: Int)
         /// Delete a znode. If `recording` is true, the same transaction records the znode in the parent's data as the
         /// last head.
         case delete(String, recording: Bool)
+        /// Leave a znode whose delete has failed to ``LeftoverNodes``, and send `deleted` with its final result.
+        case discard(String)
         /// The body has ended. If the next contender uses the same session, it can be notified before the znode is
         /// deleted.
         case yield(OwnNode)
@@ -472,7 +466,7 @@ extension QueueMachine {
         /// The contender's znode is missing, so the ``MultiLockMachine`` must enter the queues again. No action follows
         /// this one.
         case positionLost
-        /// Report a znode that could not be deleted. It remains until the session ends.
+        /// Report that a znode with this prefix may exist, but cannot be found. It remains until the session ends.
         indirect case reportOrphan(String, RequestFailure)
         /// Report that the contender's znode could not be written to, which means that later waiters will be slow to
         /// notice free permits.
@@ -487,6 +481,11 @@ extension QueueMachine {
         case backOff(attempt: Int)
         /// A pause until another quorum write can make the lease valid.
         case untilNextQuorumWrite
+
+        func length(_ sessionTimeout: Duration) -> Duration {
+            guard case .backOff(let attempt) = self else { return sessionTimeout / 12 }
+            return min(.seconds(1), .milliseconds(10) * (1 << min(attempt, 7)))
+        }
     }
 }
 

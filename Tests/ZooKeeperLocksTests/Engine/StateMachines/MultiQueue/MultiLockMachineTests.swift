@@ -246,25 +246,27 @@ import ZooKeeper
         #expect(machine.handle(.inQueue(0, .changed(Harness.name(5), .deleted))) == [.lose(.nodeDeleted)])
         #expect(machine.handle(.release) == [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
         let individualDeletes = machine.handle(.removedAll(.failure(RequestFailure(.noNode, failedOperation: 0))))
-        #expect(individualDeletes == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
-        _ = machine.handle(.removed(nodes([5, 9])[0], .failure(RequestFailure(.noNode))))
-        let end = machine.handle(.removed(nodes([5, 9])[1], .success(())))
+        #expect(individualDeletes == [.discard(nodes([5, 9])[0]), .discard(nodes([5, 9])[1])])
+        _ = machine.handle(.removed(nodes([5, 9])[0]))
+        let end = machine.handle(.removed(nodes([5, 9])[1]))
         #expect(end == [.reportExit(.released, queue: nil, nil), .end])
     }
 
     // MARK: Leaving
 
-    @Test func releaseWithLostResponseRetriesEachNode() {
+    @Test func releaseWithLostResponseDiscardsEachNode() {
         var (machine, _) = placed()
         let yields = nodes([5, 9]).map {
             Machine.Action.inQueue($0.queue, .yield(.init(name: $0.name, czxid: Self.czxid)))
         }
         #expect(machine.handle(.release) == yields + [.removeAll(nodes([5, 9]), recording: [], first: [0, 1])])
         #expect(machine.handle(.suspended) == [.reportExit(.released, queue: nil, nil)])
-        #expect(machine.handle(.removedAll(.failure(Harness.unknown))).count == 1)
-        #expect(machine.handle(.connected) == [.remove(nodes([5, 9])[0]), .remove(nodes([5, 9])[1])])
-        _ = machine.handle(.removed(nodes([5, 9])[0], .failure(RequestFailure(.noNode))))
-        #expect(machine.handle(.removed(nodes([5, 9])[1], .failure(RequestFailure(.noNode)))) == [.end])
+        #expect(
+            machine.handle(.removedAll(.failure(Harness.unknown))) == [
+                .discard(nodes([5, 9])[0]), .discard(nodes([5, 9])[1]),
+            ])
+        _ = machine.handle(.removed(nodes([5, 9])[0]))
+        #expect(machine.handle(.removed(nodes([5, 9])[1])) == [.end])
     }
 
     @Test func oneUnavailableLockLeavesAllQueues() {

@@ -29,8 +29,7 @@ import ZooKeeper
         harness.send(.release)
         let refused = RequestFailure(.notAuthorized, failedOperation: 1)
         #expect(
-            harness.send(.deleted(name: Harness.name(5), .failure(refused)))
-                == [.delete(Harness.name(5), recording: false)])
+            harness.send(.deleted(name: Harness.name(5), .failure(refused))) == [.discard(Harness.name(5))])
     }
 
     @Test func aSecondReleaseDoesNothing() {
@@ -41,15 +40,15 @@ import ZooKeeper
         #expect(harness.send(.release) == [])
     }
 
-    @Test func releaseWithUnknownOutcomeIsRetriedAfterReconnect() {
+    @Test func releaseWithUnknownOutcomeIsHandedOverAndAwaited() {
         var harness = Harness.held()
         harness.send(.release)
         #expect(harness.send(.suspended) == [.reportExit(.released, harness.machine.lastKnownPosition)])
         #expect(
             harness.send(.deleted(name: Harness.name(5), .failure(Harness.unknown))) == [
-                .pause(.backOff(attempt: 1), step: 1)
+                .discard(Harness.name(5))
             ])
-        #expect(harness.send(.connected) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.connected) == [])
         // The first request had already deleted the znode.
         #expect(harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.noNode)))) == [.end])
     }
@@ -65,11 +64,12 @@ import ZooKeeper
             ])
     }
 
-    @Test func unauthorizedDeleteReportsOrphanedNode() {
+    @Test func contenderEndsIfItsDiscardedNodeCannotBeDeleted() {
         var harness = Harness.held()
         harness.send(.release)
         let actions = harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.notAuthorized))))
-        #expect(actions.first == .reportOrphan(Harness.name(5), RequestFailure(.notAuthorized)))
+        #expect(actions == [.discard(Harness.name(5))])
+        harness.send(.deleted(name: Harness.name(5), .failure(RequestFailure(.notAuthorized))))
         #expect(harness.isEnded)
     }
 
@@ -93,9 +93,8 @@ import ZooKeeper
         harness.send(.downgrade)
         harness.send(.replaced(reader, .failure(Harness.unknown)))
         harness.send(.release)
-        harness.send(.deleted(name: writer, .failure(Harness.unknown)))
+        #expect(harness.send(.deleted(name: writer, .failure(Harness.unknown))) == [.discard(writer)])
         harness.send(.deleted(name: reader, .failure(RequestFailure(.noNode))))
-        #expect(harness.send(.connected) == [.delete(writer, recording: false)])
         let actions = harness.send(.deleted(name: writer, .failure(RequestFailure(.noNode))))
         #expect(actions == [.delete(reader, recording: false)])
         harness.send(.deleted(name: reader, .success(())))
@@ -143,8 +142,7 @@ import ZooKeeper
         var harness = Harness.waiting()
         harness.send(.giveUp(.cancelled))
         #expect(harness.send(.suspended).contains(.reportExit(.cancelled, harness.machine.lastKnownPosition)))
-        harness.send(.deleted(name: Harness.name(5), .failure(Harness.unknown)))
-        #expect(harness.send(.connected) == [.delete(Harness.name(5), recording: false)])
+        #expect(harness.send(.deleted(name: Harness.name(5), .failure(Harness.unknown))) == [.discard(Harness.name(5))])
         #expect(harness.exitReasons == [.cancelled])
     }
 

@@ -1,0 +1,40 @@
+import ZooKeeper
+
+@testable import ZooKeeperLocks
+@testable import ZooKeeperTestKit
+
+/// Models the driver of each session's ``LeftoverNodes``.
+extension MultiWorld {
+    mutating func abandonCreate(_ prefix: String, _ actor: Int) {
+        for path in actors[actor].paths {
+            postToLeftovers(actors[actor].client, .abandoned(path.appending(unchecked: prefix), nil))
+        }
+        if setting.hasLateWrites { abandonedPrefixes.append(prefix) }
+    }
+
+    mutating func discard(_ name: String, in queue: Int, _ actor: Int) {
+        let node = actors[actor].paths[queue].appending(unchecked: name)
+        postToLeftovers(actors[actor].client, .discarded(node, .init(contender: actor, entry: actors[actor].entry)))
+    }
+
+    /// Requests fail only with their connection, so the next connection stands in for the timers.
+    mutating func postToLeftovers(_ client: Int, _ event: World.Leftovers.Event) {
+        for action in clients[client].leftovers.handle(event) {
+            switch action {
+            case .send(let query):
+                submit(
+                    MultiRequest(
+                        actor: 0, entry: 0, question: .leftovers(query), request: ServerRequest(query.request)),
+                    client)
+            case .finish(_, nil, _): lateNodesRemoved += 1
+            case .finish(let node, let discarder?, let result):
+                let (actor, name) = (discarder.contender, String(node.name))
+                let queue = actors[actor].paths.firstIndex { $0 == node.parent } ?? 0
+                post(actor, .queue(.deleted(name: name, result)), of: discarder.entry)
+                post(actor, .multi(.removed(.init(queue: queue, name: name))), of: discarder.entry)
+            case .reportOrphan(let node, let failure): report(.failure, "\(node) is left behind: \(failure.code)")
+            case .startTimer, .pause, .reportOverflow: break
+            }
+        }
+    }
+}
