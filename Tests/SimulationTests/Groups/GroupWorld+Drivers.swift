@@ -21,6 +21,7 @@ extension GroupWorld {
             }
             contenders[id].usedExtraSequenceNumber = false
             let access = QueueAccess.entry(of: machine, expectsKeyPath: expectsKeyPath)
+            contenders[id].access = access
             let kind = QueueWrite.Kind.enter(prefix: prefix, record: [], acl: [.open], createsPath: access.createsPath)
             guard case .direct(let createsPathAhead) = access else { return submit(kind, for: id) }
             send(clients[client].writes.flush(path), in: client)
@@ -155,9 +156,10 @@ extension GroupWorld {
     private mutating func complete(_ member: Member, _ result: Result<QueueWrite.Outcome, RequestFailure>) {
         let (id, path, client) = (member.context, member.write.path, contenders[member.context].client)
         switch member.write.kind {
-        case .enter(let prefix, _, _, let createsPath):
+        case .enter:
             var isFirst = false
-            switch QueueAccess.finding(in: result, createsPath: createsPath, contenders[id].machine.policy) {
+            let finding = QueueAccess.finding(in: result, of: contenders[id].access, contenders[id].machine.policy)
+            switch finding {
             case .createdPath:
                 isFirst = true
                 if let key = contenders[id].key { clients[client].keys.recordPathCreated(key) }
@@ -170,9 +172,7 @@ extension GroupWorld {
                 if isFirst { fastPathGrants += 1 }
             case .nothing: break
             }
-            post(
-                QueueMachine.QueueRequest.create(prefix: prefix).event(result.map(\.response), isFirst: isFirst), to: id
-            )
+            post(.created(finding.result(from: result), isFirst: isFirst), to: id)
         case .leave(let node): deleted(String(node.name), of: id, result.map { _ in })
         }
     }

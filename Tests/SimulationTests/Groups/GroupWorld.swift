@@ -53,6 +53,7 @@ struct GroupWorld {
         var key: KeyTable.KeyID?
         var own: QueueMachine.OwnNode?
         var usedExtraSequenceNumber = false
+        var access = QueueAccess.Entry.direct(createsPathAhead: false)
         var hasLocalSuccessor = false
         /// The znode that is being deleted, and the sequence number for the fast path.
         var emptiesThrough: (name: String, sequence: Int32)?

@@ -30,7 +30,7 @@ struct MultiRequest {
 enum MultiOperation: Hashable, Sendable {
     /// A request for the queue at the given index. The index is `nil` for a single-lock machine.
     case operation(Int?, QueueOperation)
-    case ofGroup(MultiLockMachine.MultiQueueRequest)
+    case ofGroup(GroupRequest)
     /// A watch that belongs to the client rather than to a state machine. See `UncontendedFastPath`.
     case watchParent(NodePath, attempt: Int)
     case leftovers(World.Leftovers.Query)
@@ -49,14 +49,15 @@ enum MultiOperation: Hashable, Sendable {
         case .ofGroup(let question):
             // Lock paths always get an open ACL.
             let isParent = if case .createParent = question { true } else { false }
-            return ServerRequest(question.request(on: paths, .exclusive, .init(acl: isParent ? [.open] : acl)))
+            return ServerRequest(question.request(on: paths, acl: isParent ? [.open] : acl))
         case .watchParent(let path, _): return .get(path, watch: true)
         case .leftovers(let query): return ServerRequest(query.request)
         }
     }
 
     /// - Parameter isFirst: For a create request, whether the new znodes are known to be first in their queues.
-    func post(_ result: Result<Reply, RequestFailure>, session: Int64, count: Int, isFirst: Bool = false) -> MultiEvent?
+    func post(_ result: Result<Reply, RequestFailure>, session: Int64, paths: [NodePath], isFirst: Bool = false)
+        -> MultiEvent?
     {
         switch self {
         case .operation(let queue, let operation):
@@ -67,8 +68,54 @@ enum MultiOperation: Hashable, Sendable {
         case .ofGroup(let question):
             var result = result
             if case .createParent = question, result.isNodeExistsError { result = .success(.done) }
-            return .multi(question.event(result, in: session, count: count, isFirst: isFirst))
+            return .multi(question.event(result, in: session, paths: paths, isFirst: isFirst))
         case .watchParent, .leftovers: return nil
+        }
+    }
+}
+
+/// The requests that `MultiLockDriver` sends for its machine's actions.
+enum GroupRequest: Hashable, Sendable {
+    case create(prefix: String)
+    case list(step: Int, queue: Int)
+    case createParent(step: Int, queue: Int)
+    case readCzxid(MultiLockMachine.Node, step: Int)
+    case flush(step: Int)
+    case verify([MultiLockMachine.Node], step: Int)
+    case removeAll([MultiLockMachine.Node], recording: [Int])
+
+    func request(on paths: [NodePath], acl: [ACL]) -> Request {
+        func single(_ request: QueueMachine.QueueRequest, _ queue: Int) -> Request {
+            request.request(on: paths[queue], .init(parentData: ParentData.empty, acl: acl))
+        }
+        return switch self {
+        case .create(let prefix): JointEntry(into: paths, prefix: prefix, record: [], acl: acl).request
+        case .list(let step, let queue): single(.list(step: step), queue)
+        case .createParent(let step, let queue): single(.createParents(step: step), queue)
+        case .readCzxid(let node, let step): single(.readNode(node.name, step: step), node.queue)
+        case .flush(let step): single(.flush(step: step), 0)
+        case .verify(let nodes, _):
+            .commit(nodes.map { .check(paths[$0.queue].appending(unchecked: $0.name), version: nil) })
+        case .removeAll(let nodes, let recording): MultiLockMachine.deletion(of: nodes, recording: recording, in: paths)
+        }
+    }
+
+    static func entered(_ result: RequestResult, _ paths: [NodePath]) -> Result<
+        MultiLockMachine.Entered, RequestFailure
+    > {
+        JointEntry(into: paths, prefix: "", record: [], acl: []).outcomes(of: result).map { .init($0) }
+    }
+
+    func event(_ result: RequestResult, in session: Int64, paths: [NodePath], isFirst: Bool) -> MultiLockMachine.Event {
+        let (done, response) = (result.map { _ in }, result.map { QueueResponse($0, in: session) })
+        return switch self {
+        case .create: .created(Self.entered(result, paths), isFirst: isFirst)
+        case .list(let step, let queue): .listed(step: step, queue: queue, response.flatMap(\.listing))
+        case .createParent(let step, let queue): .parentCreated(step: step, queue: queue, done)
+        case .readCzxid(_, let step): .czxidRead(step: step, response.flatMap(\.node))
+        case .flush(let step): .flushed(step: step, done)
+        case .verify(_, let step): .verified(step: step, done)
+        case .removeAll: .removedAll(done)
         }
     }
 }

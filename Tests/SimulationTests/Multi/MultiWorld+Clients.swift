@@ -76,9 +76,9 @@ extension MultiWorld {
     private mutating func fail(_ clientRequest: MultiRequest, _ code: ZooKeeperError.Code, isSent: Bool) {
         let failure = RequestFailure(
             code, outcomeIsUnknown: isSent && clientRequest.request.isWrite, wasNeverSent: !isSent)
-        let count = actors[clientRequest.actor].paths.count
+        let paths = actors[clientRequest.actor].paths
         post(
-            clientRequest.actor, clientRequest.question.post(.failure(failure), session: 0, count: count),
+            clientRequest.actor, clientRequest.question.post(.failure(failure), session: 0, paths: paths),
             of: clientRequest.entry)
     }
 
@@ -143,10 +143,10 @@ extension MultiWorld {
             let isFirst = updateFastPaths(number, clientRequest, result)
             let session = clients[number].session
             let answer = result.mapError { RequestFailure($0.code, failedOperation: $0.failedOperation) }
-            let count = actors[clientRequest.actor].paths.count
+            let paths = actors[clientRequest.actor].paths
             post(
                 clientRequest.actor,
-                clientRequest.question.post(answer, session: session, count: count, isFirst: isFirst),
+                clientRequest.question.post(answer, session: session, paths: paths, isFirst: isFirst),
                 of: clientRequest.entry)
             if case .leftovers(let query) = clientRequest.question { postToLeftovers(number, .response(query, answer)) }
             completeSharedWatches(of: clientRequest, answer.map { _ in }, number)

@@ -224,7 +224,7 @@ extension MultiWorld {
     private mutating func perform(_ action: MultiLockMachine.Action, _ actor: Int) {
         let paths = actors[actor].paths
         switch action {
-        case .create(let uuid): send(actor, .ofGroup(.create(uuid: uuid)))
+        case .create(let prefix): send(actor, .ofGroup(.create(prefix: prefix)))
         case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
         case .readLayout: break
         case .createParents(let step):

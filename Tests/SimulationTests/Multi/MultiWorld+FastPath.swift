@@ -37,7 +37,7 @@ extension MultiWorld {
         case (.operation(nil, .ofMachine(.create)), .success(.created(let node, _))):
             return recordCreate(client, [String(node.name)], paths, isGroup: false)
         case (.ofGroup(.create), .success(let reply)):
-            guard let entered = MultiLockMachine.Entered(reply, count: paths.count) else { return false }
+            guard let entered = try? GroupRequest.entered(.success(reply), paths).get() else { return false }
             return recordCreate(client, entered.names, paths, isGroup: true)
         case (.operation(nil, .ofMachine(.delete)), .success), (.ofGroup(.removeAll), .success):
             for place in clientRequest.releasedPositions { recordDelete(client, place, clientRequest) }

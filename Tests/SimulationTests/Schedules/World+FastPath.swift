@@ -10,7 +10,8 @@ extension World {
     {
         let outcome = answer.map { QueueWrite.Outcome(response: $0) }
         guard
-            case .sequenceNumbers(let numbers) = QueueAccess.finding(in: outcome, contenders[contender].machine.policy)
+            case .sequenceNumbers(let numbers) = QueueAccess.finding(
+                in: outcome, of: .grouped(createsPath: false), contenders[contender].machine.policy)
         else { return false }
         return clients[client].fastPath.recordCreate(sequence: numbers.lowerBound, through: numbers.upperBound)
     }

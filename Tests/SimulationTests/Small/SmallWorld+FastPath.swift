@@ -30,7 +30,8 @@ extension SmallWorld {
         case (.watchParent(let attempt), .failure): clients[number].fastPath?.recordWatchEnded(attempt)
         case (.ofMachine(.create), .success(let response)):
             let policy = contenders[Int(clientRequest.contender)].machine.policy
-            let finding = QueueAccess.finding(in: .success(.init(response: response)), policy)
+            let finding = QueueAccess.finding(
+                in: .success(.init(response: response)), of: .grouped(createsPath: false), policy)
             guard case .sequenceNumbers(let used) = finding else { break }
             return clients[number].fastPath?.recordCreate(sequence: used.lowerBound, through: used.upperBound) ?? false
         case (.ofMachine(.delete(let name, _)), .success) where clientRequest.releasesHead:

@@ -4,8 +4,6 @@ import ZooKeeper
 protocol ContenderMachine: Sendable {
     associatedtype Event: ContenderEvent
     associatedtype Action: Sendable
-    /// The ongoing services that the machine requires from its session, in addition to responses.
-    associatedtype Subscriptions: SessionSubscriptions
 
     var isEnded: Bool { get }
     var hasWaited: Bool { get }
@@ -29,8 +27,4 @@ protocol ContenderEvent: Sendable {
     static func leaseEnded(_ reason: LossReason) -> Self
     /// Wraps an event for the queue with the given index.
     static func inQueue(_ queue: Int, _ event: QueueMachine.Event) -> Self
-}
-
-protocol SessionSubscriptions: Equatable, Sendable {
-    static var none: Self { get }
 }

@@ -54,18 +54,6 @@ extension MachineDriver {
             core.deferredWork.add(work.schedule(afterIntervals: count, body))
         }
     }
-
-    /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all.
-    func abandonCreate(_ prefix: String, _ entry: Entry?) {
-        guard let session = entry?.session else { return }
-        let isKey = configuration.keyedParent != nil
-        for path in paths {
-            session.abandonCreate(of: path.appending(unchecked: prefix)) { _ in
-                guard isKey else { return }
-                session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
-            }
-        }
-    }
 }
 
 // MARK: Called by the contender

@@ -64,7 +64,7 @@ extension MachineDriver {
         actions = core.machine.handle(event, leaseIsValid: isValid)
         guard core.entry != nil else { return .unchanged }
         let subscriptions = core.machine.subscriptions
-        return subscriptions == core.subscriptions ? .unchanged : subscriptions == .none ? .cleared : .updated
+        return subscriptions == core.subscriptions ? .unchanged : subscriptions == Subscriptions() ? .cleared : .updated
     }
 
     /// Performs the actions, and leaves the array empty.
@@ -83,18 +83,6 @@ extension MachineDriver {
             performActions()
         }
         if change == .cleared { syncSubscriptions(of: entry) }
-    }
-
-    /// The machine has not handled another event in the meantime, because this thread is the only one that runs it.
-    private func syncSubscriptions(of entry: Entry?) {
-        guard let entry else { return }
-        var (new, old) = (Machine.Subscriptions.none, Machine.Subscriptions.none)
-        withCore { core in
-            new = core.machine.subscriptions
-            swap(&old, &core.subscriptions)
-            core.subscriptions = new
-        }
-        updateSubscriptions(new, replacing: old, of: entry)
     }
 
     /// Queues an event ahead of those from other threads, which may report later changes. Only the thread that is

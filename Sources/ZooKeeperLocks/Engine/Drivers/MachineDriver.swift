@@ -21,6 +21,8 @@ protocol MachineDriver: ContenderDriver {
 
     func path(ofQueue queue: Int) -> NodePath
     func pathHash(ofQueue queue: Int) -> Int
+    /// Returns the path of one of the contender's znodes.
+    func node(_ name: String, in queue: Int) -> NodePath
 
     /// Returns whether the znode with this name belongs to the contender.
     func owns(_ name: String) -> Bool
@@ -30,10 +32,6 @@ protocol MachineDriver: ContenderDriver {
 
     /// Returns whether the queue is expected to have no other contenders.
     func expectsEmptyQueue(in services: SessionServices) -> Bool
-
-    /// Replaces the machine's `old` subscriptions in the session with new ones. Only one thread calls this at a time.
-    func updateSubscriptions(
-        _ subscriptions: Machine.Subscriptions, replacing old: Machine.Subscriptions, of entry: Entry)
 
     /// - Parameter entry: The current entry; `nil` before the contender first enters the queue.
     func perform(_ action: consuming Machine.Action, of entry: Entry?)
@@ -71,7 +69,12 @@ struct DriverCore<Driver: MachineDriver>: Sendable {
     /// The latest watch on each queue's children, keyed by the index of the queue.
     var listWatches: [Int: WatchID] = [:]
     /// The subscriptions that are currently active in the session.
-    var subscriptions = Driver.Machine.Subscriptions.none
+    var subscriptions = Subscriptions()
+    var monitoredNodes = ShortList<Session.MonitoredNodeID>()
+    var listeners = ShortList<LocalHandoff.ListenerID>()
+    /// Whether the transaction that created the contender's znodes also used up the next sequence number of the first
+    /// queue.
+    var usedExtraSequenceNumber = false
     var isBusy = false
     /// Whether the contender has been notified of the outcome of its wait. The lock is never granted after that.
     var hasFinishedWait = false

@@ -1,13 +1,10 @@
 import ZooKeeper
 
-/// Sends the machine's requests to the server and posts the responses. ``MultiLockMachine/MultiQueueRequest`` defines each
-/// ZooKeeper request, and this extension handles the operations that need more than a single request.
+/// Sends the machine's requests to the server and posts the responses.
 extension MultiLockDriver {
-    var nodeContents: QueueMachine.NodeContents { .init(acl: configuration.acl) }
-
     func send(_ action: MultiLockMachine.Action, _ entry: Entry) {
         switch action {
-        case .create(let uuid): create(uuid, entry)
+        case .create(let prefix): create(prefix, entry)
         case .list(let step):
             // The listings are pipelined behind the transaction, so together they take one round trip.
             for (queue, path) in paths.enumerated() {
@@ -19,9 +16,12 @@ extension MultiLockDriver {
                 entry.post(.layoutRead(step: step, $0.map { StripeLayout($0) }))
             }
         case .createParents(let step): createParents(step, entry)
-        case .readCzxid(let node, let step): submit(.readCzxid(node, step: step), entry)
-        case .flush(let step): submit(.flush(step: step), entry)
-        case .verify(let nodes, let step): verify(nodes, step, entry)
+        case .readCzxid(let node, let step):
+            submit(.readNode(node.name, step: step), in: node.queue, entry) {
+                .czxidRead(step: step, $0.flatMap(\.node))
+            }
+        case .flush(let step): submit(.flush(step: step), in: 0, entry) { .flushed(step: step, $0.map { _ in }) }
+        case .verify(let nodes, let step): verify(nodes.map(path), entry) { .verified(step: step, $0) }
         case .removeAll(let nodes, let recording, let first): removeAll(nodes, recording, first, entry)
         case .inQueue(let queue, let action):
             if let queueRequest = QueueMachine.QueueRequest(action) { send(queueRequest, in: queue, entry) }
@@ -31,88 +31,49 @@ extension MultiLockDriver {
         }
     }
 
-    private func request(_ queueRequest: MultiLockMachine.MultiQueueRequest) -> Request {
-        queueRequest.request(on: paths, lockQueue.policy, nodeContents)
-    }
-
-    /// Sends a request and posts its response.
-    private func submit(_ queueRequest: MultiLockMachine.MultiQueueRequest, _ entry: Entry) {
-        let count = paths.count
-        entry.session.submit(request(queueRequest), deadline: deadline) {
-            entry.post(queueRequest.event($0, in: entry.session.id, count: count))
+    private func removeAll(_ nodes: [MultiLockMachine.Node], _ recording: [Int], _ first: [Int], _ entry: Entry) {
+        let (usedExtra, handoffs) = withCore { ($0.usedExtraSequenceNumber, exchange(&$0.handoffs, with: [])) }
+        let emptied = nodes.filter { first.contains($0.queue) }.compactMap { node in
+            QueueAccess.emptiesThrough(
+                SequenceNumber(ofName: node.name), usedExtraSequenceNumber: usedExtra && node.queue == 0,
+                lockQueue.policy
+            ).map { (path: paths[node.queue], last: $0) }
         }
-    }
-
-    private func removeAll(_ nodes: [Node], _ recording: [Int], _ first: [Int], _ entry: Entry) {
-        let positions = nodes.filter { first.contains($0.queue) }.compactMap { node in
-            position(node).map { (path: paths[node.queue], last: $0.last) }
-        }
-        let (session, deadline) = (entry.session, deadline)
-        for position in positions {
-            entry.services.fastPaths.recordDeleteSent(sequence: position.last, in: position.path)
-        }
-        session.submit(request(.removeAll(nodes, recording: recording)), deadline: deadline) { result in
-            if case .success = result {
-                for position in positions {
-                    entry.services.fastPaths.recordDelete(
-                        sequence: position.last, in: position.path, of: entry.session, deadline: deadline)
+        let (session, fastPaths, deadline) = (entry.session, entry.services.fastPaths, deadline)
+        for (path, last) in emptied { fastPaths.recordDeleteSent(sequence: last, in: path) }
+        session.submit(MultiLockMachine.deletion(of: nodes, recording: recording, in: paths), deadline: deadline) {
+            if case .success = $0 {
+                for (path, last) in emptied {
+                    fastPaths.recordDelete(sequence: last, in: path, of: session, deadline: deadline)
                 }
             }
-            entry.post(.removedAll(result.map { _ in }))
-        }
-        let handoffs = withCore { core in
-            defer { core.handoffs = [] }
-            return core.handoffs
+            entry.post(.removedAll($0.map { _ in }))
         }
         for handoff in handoffs { handoff() }
     }
 
-    /// - Parameter nodes: The znodes whose existence has not been verified yet.
-    private func verify(_ nodes: [Node], _ step: Int, _ entry: Entry) {
-        // If the client cannot read any of the znodes, another write at least shows that the session is alive.
-        entry.services.verifications.verify(
-            nodes.isEmpty ? [paths[0]] : nodes.map(path), in: entry.session, deadline: deadline
-        ) { [self] result in
-            guard case .failure(let failure) = result, failure.code == .notAuthorized, !nodes.isEmpty else {
-                return entry.post(.verified(step: step, result.map { _ in }))
-            }
-            // The denied znode exists, because the server looks a znode up before it checks the ACL. The znodes before
-            // it in the transaction exist too.
-            verify(Array(nodes.dropFirst((failure.failedOperation ?? 0) + 1)), step, entry)
+    private func create(_ prefix: String, _ entry: Entry) {
+        func writes(holding: [NodePath]?) -> JointEntry {
+            JointEntry(
+                into: paths, prefix: prefix, record: Owner.record(configuration, holding: holding),
+                acl: configuration.acl)
         }
-    }
-
-    private func create(_ uuid: String, _ entry: Entry) {
-        let queueRequest = MultiLockMachine.MultiQueueRequest.create(uuid: uuid)
-        var contents = nodeContents
-        contents.record = Owner.record(configuration, holding: ticket.plan.nested?.holding)
-        var request = queueRequest.request(on: paths, lockQueue.policy, contents)
+        var joint = writes(holding: ticket.plan.nested?.holding)
         // Every znode gets a copy of the record. Omit the list of held locks if it makes the transaction too large.
-        if ticket.plan.nested != nil, !entry.session.accepts(request) {
-            contents.record = Owner.record(configuration)
-            request = queueRequest.request(on: paths, lockQueue.policy, contents)
-        }
+        if ticket.plan.nested != nil, !entry.session.accepts(joint.request) { joint = writes(holding: nil) }
         joinKeys(entry)
-        let writes = entry.services.writes
-        for path in paths { writes.flush(path, in: entry.session) }
-        let pins = withCore(\.driverState.pins)
-        let access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: pins != nil)
-        if case .direct(createsPathAhead: true) = access { createPathsAhead(entry) }
-        entry.session.submit(request, deadline: deadline) { [self] result in
-            if pins != nil, !result.wasRejectedTemporarily { unpinPaths() }
-            let result = result.mapError { failure in
-                // The operations after the contenders' creates all apply to the first path, whose ACL may not allow
-                // deletes.
-                let index = failure.failedOperation ?? 0
-                let isOwn = index < paths.count
-                var failure = failure.requiringPermission(
-                    isOwn || index == paths.count ? "create" : "delete", on: paths[isOwn ? index : 0])
-                failure.failedOperation = isOwn ? index : 0
-                return failure
+        let isPinned = withCore { core in
+            core.usedExtraSequenceNumber = false
+            return core.driverState.pins != nil
+        }
+        let access = QueueAccess.entry(ofSeveralQueuesWith: lockQueue.policy, arePathsPinned: isPinned)
+        enterDirectly(joint.request, access, entry) { [self, joint] result in
+            if isPinned, !result.wasRejectedTemporarily { unpinPaths() }
+            let outcomes = joint.outcomes(of: result)
+            let firsts = (try? outcomes.get())?.enumerated().map { queue, outcome in
+                record(QueueAccess.finding(in: .success(outcome), of: access, lockQueue.policy), in: queue, entry)
             }
-            let entered = (try? result.get()).flatMap { MultiLockMachine.Entered($0, count: paths.count) }
-            let isFirst = entered.map { recordCreates($0.names, of: entry) } ?? false
-            entry.post(queueRequest.event(result, in: entry.session.id, count: paths.count, isFirst: isFirst))
+            entry.post(.created(outcomes.map { .init($0) }, isFirst: firsts?.contains(false) == false))
         }
     }
 
@@ -159,7 +120,8 @@ extension MultiLockDriver {
     ) {
         let (session, deadline) = (entry.session, deadline)
         session.ensureExists(
-            path, data: data, acl: configuration.acl, from: stripes?.path ?? configuration.keyedParent,
+            path, data: data, acl: configuration.acl,
+            from: stripes?.path ?? (configuration.isWithinRecipe ? path.parent : nil),
             deadline: deadline
         ) {
             result in
@@ -184,46 +146,13 @@ extension MultiLockDriver {
         switch queueRequest {
         case .list(let step): list(paths[queue], entry) { .inQueue(queue, .listed(step: step, $0)) }
         case .listAndWatch: listAndWatch(queueRequest, in: queue, entry)
-        case .readParent: submit(.inQueue(queue, queueRequest), entry)
+        case .readParent: submit(queueRequest, in: queue, entry) { .inQueue(queue, queueRequest.event($0)) }
         case .watch(let name): watch(name, queueRequest, in: queue, entry)
         // A ``MultiLockMachine`` enters and leaves all queues together. The remaining requests are used only by other
         // recipes.
         case .create, .createParents, .touch, .replace, .verify, .flush, .readNode, .delete: break
         }
     }
-}
-
-/// The fast path for queues that no other contender has entered recently; see ``UncontendedFastPath``.
-extension MultiLockDriver {
-    func expectsEmptyQueue(in services: SessionServices) -> Bool {
-        services.fastPaths.expectsEmptyQueue(atAll: paths)
-    }
-
-    /// Records the znodes that were created.
-    ///
-    /// - Returns: `true` if the contender is first in every queue.
-    fileprivate func recordCreates(_ names: [String], of entry: Entry) -> Bool {
-        var isFirst = true
-        for (queue, name) in names.enumerated() {
-            guard let position = position(Node(queue: queue, name: name)) else { return false }
-            if !entry.services.fastPaths.recordCreate(
-                sequence: position.number, through: position.last, in: paths[queue])
-            {
-                isFirst = false
-            }
-        }
-        return isFirst
-    }
-
-    /// Returns the znode's sequence number, and the last sequence number that the transaction consumed in its queue.
-    fileprivate func position(_ node: Node) -> (number: Int32, last: Int32)? {
-        guard let number = SequenceNumber(ofName: node.name)?.rawValue else { return nil }
-        // The transaction's temporary znode also consumes a sequence number; see `MultiLockMachine.entry`.
-        let hasAnother = node.queue == 0 && paths.count > 1
-        return (number, hasAnother && number < .max ? number + 1 : number)
-    }
-
-    fileprivate typealias Node = MultiLockMachine.Node
 }
 
 extension RequestResult {

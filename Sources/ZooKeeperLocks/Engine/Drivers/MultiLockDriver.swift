@@ -6,11 +6,6 @@ final class MultiLockDriver: MachineDriver {
     typealias Machine = MultiLockMachine
 
     struct DriverState: Sendable {
-        /// The registrations of the contender's znodes, which the session checks with its heartbeats.
-        var monitoredNodes: [Session.MonitoredNodeID] = []
-        /// The listeners for local handoffs from predecessors in the same session, keyed by znode name. Znodes created
-        /// by one transaction can have the same name in several queues.
-        var listeners: [String: LocalHandoff.ListenerID] = [:]
         /// Set while the queues' paths are kept from being deleted.
         var pins: PathPins?
     }
@@ -31,17 +26,12 @@ final class MultiLockDriver: MachineDriver {
 
     var queueCount: Int { paths.count }
 
-    func path(_ node: MultiLockMachine.Node) -> NodePath { paths[node.queue].appending(unchecked: node.name) }
+    func node(_ name: String, in queue: Int) -> NodePath { paths[queue].appending(unchecked: name) }
+    func path(_ node: MultiLockMachine.Node) -> NodePath { self.node(node.name, in: node.queue) }
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<MultiLockDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
     // MARK: Called by the contender
-
-    /// Reports that a znode no longer exists. The lease is lost if any one of its znodes is deleted.
-    func reportMissingNode(_ node: NodePath) {
-        guard let queue = paths.firstIndex(where: { $0 == node.parent }) else { return }
-        post(.nodeMissing(.init(queue: queue, name: String(node.name))))
-    }
 
     func downgrade() { withCore(\.contender)?.completeDowngrade(.failure(RequestFailure(.invalidArgument))) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition?.ahead } }
@@ -52,51 +42,8 @@ final class MultiLockDriver: MachineDriver {
     func owns(_ name: String) -> Bool { withCore { ContenderName.isName(name, of: $0.machine.uuid) } }
     func defersWatch(on name: String) -> Bool { withCore { $0.machine.isHeld } }
 
-    func updateSubscriptions(
-        _ subscriptions: MultiLockMachine.Subscriptions, replacing old: MultiLockMachine.Subscriptions, of entry: Entry
-    ) {
-        var driverState = withCore(\.driverState)
-        if subscriptions.predecessors != old.predecessors {
-            listen(to: subscriptions.predecessors, entry, &driverState.listeners)
-        }
-        if subscriptions.heartbeatNodes != old.heartbeatNodes {
-            let previous = driverState.monitoredNodes
-            driverState.monitoredNodes = subscriptions.heartbeatNodes.map { startMonitoring($0, of: entry) } ?? []
-            for id in previous { entry.session.stopMonitoring(id) }
-        }
-        withCore {
-            ($0.driverState.monitoredNodes, $0.driverState.listeners) = (
-                driverState.monitoredNodes, driverState.listeners
-            )
-        }
-    }
-
-    private func startMonitoring(
-        _ heartbeatNodes: MultiLockMachine.HeartbeatNodes, of entry: Entry
-    ) -> [Session.MonitoredNodeID] {
-        heartbeatNodes.nodes.map { node in
-            guard heartbeatNodes.isHeld else { return entry.session.startMonitoring(path(node), onEnd: nil) }
-            return entry.session.startMonitoring(path(node), confirmed: configuration.waitsForConfirmedLease) { end in
-                switch end {
-                case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
-                case .nodeDeleted: entry.post(.nodeMissing(node))
-                }
-            }
-        }
-    }
-
-    private func listen(to nodes: Set<String>, _ entry: Entry, _ listeners: inout [String: LocalHandoff.ListenerID]) {
-        let localHandoff = entry.services.localHandoff
-        for (node, listener) in listeners where !nodes.contains(node) {
-            localHandoff.stopListening(listener)
-            listeners[node] = nil
-        }
-        for node in nodes.sorted() where listeners[node] == nil {
-            listeners[node] = localHandoff.listen(to: node) { name in
-                for queue in entry.driver.paths.indices { entry.post(.inQueue(queue, .predecessorYielded(name))) }
-            }
-        }
-    }
+    /// Entering several queues never creates their paths, so only the fast path can save the listings.
+    func expectsEmptyQueue(in services: SessionServices) -> Bool { services.fastPaths.expectsEmptyQueue(atAll: paths) }
 
     func perform(_ action: MultiLockMachine.Action, of entry: Entry?) {
         switch action {
@@ -133,16 +80,8 @@ final class MultiLockDriver: MachineDriver {
 extension MultiLockMachine: ContenderMachine {
     var hasWaited: Bool { queues.contains(where: \.hasWaited) }
 
-    struct Subscriptions: SessionSubscriptions {
-        var heartbeatNodes: HeartbeatNodes?
-        /// The names of the znodes that the contender is waiting for; see ``MultiLockMachine/awaited``.
-        var predecessors: Set<String> = []
-
-        static let none = Subscriptions()
-    }
-
     var subscriptions: Subscriptions {
-        Subscriptions(heartbeatNodes: heartbeatNodes, predecessors: Set(awaited.map(\.name)))
+        Subscriptions(heartbeatNodes: .init(heartbeatNodes), isHeld: isHeld, predecessors: .init(awaited))
     }
 }
 

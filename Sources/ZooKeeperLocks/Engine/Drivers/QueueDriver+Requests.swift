@@ -12,10 +12,6 @@ extension QueueDriver {
             // delete, and so would not include our znode.
             list(path, joining: step == QueueMachine.refreshPositionStep, entry) { .listed(step: step, $0) }
         case .listAndWatch: listAndWatch(queueRequest, in: 0, entry)
-        case .createParents where withCore(\.driverState.expectedKeyPath):
-            // Another session has deleted the key's path. The next entry creates it in the same round trip.
-            entry.services.keys.table.withLock { $0.recordContention(path) }
-            entry.post(queueRequest.event(.success(.done)))
         case .createParents:
             createKeyedParent(entry) { [self] failure in
                 if let failure { return entry.post(queueRequest.event(.failure(failure))) }
@@ -28,22 +24,15 @@ extension QueueDriver {
             }
         case .watch(let name): watch(name, queueRequest, in: 0, entry)
         case .touch(let name): touch(name, queueRequest, entry)
-        case .verify(let name, _): verify(name, queueRequest, entry)
+        case .verify(let name, let step): verify([node(name)], entry) { .verified(step: step, $0) }
         case .delete(let name, let recording): delete(name, recording: recording, entry)
         case .replace(let name, _): replace(name, queueRequest, contents, entry)
         case .readParent where lockQueue.policy.isSemaphore:
             read(path, orWrite: lockQueue.parentData, in: entry.session) {
                 entry.post(queueRequest.event($0.map { .data(ParentData($0)) }))
             }
-        case .readParent, .flush, .readNode:
-            submit(queueRequest, entry) { entry.post(queueRequest.event($0.map { .init($0, in: entry.session.id) })) }
+        case .readParent, .flush, .readNode: submit(queueRequest, in: 0, entry) { queueRequest.event($0) }
         }
-    }
-
-    private func submit(
-        _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry, handler: @escaping @Sendable (RequestResult) -> Void
-    ) {
-        entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline, handler: handler)
     }
 
     private var contents: QueueMachine.NodeContents {
@@ -57,46 +46,35 @@ extension QueueDriver {
         let (keepsRecord, expectsKeyPath) = (QueueAccess.keepsRecord(lockQueue.policy), joinKeys(entry))
         let access = withCore { core in
             if keepsRecord { core.driverState.record = record }
-            core.driverState.usedExtraSequenceNumber = false
-            core.driverState.expectedKeyPath = expectsKeyPath
+            core.usedExtraSequenceNumber = false
             return QueueAccess.entry(of: core.machine, expectsKeyPath: expectsKeyPath)
         }
         let write = QueueWrite(
             path: path,
             kind: .enter(prefix: prefix, record: record, acl: configuration.acl, createsPath: access.createsPath))
-        let writes = entry.services.writes
         switch access {
         case .grouped(let createsPath):
             // A closure that captures only the entry needs no allocation.
-            var handler: GroupCommitDriver.Handler = { entry.driver.created($0, createsPath: false, entry) }
-            if createsPath { handler = { entry.driver.created($0, createsPath: true, entry) } }
-            writes.submit(write, in: entry.session, timeout: client.configuration.requestTimeout, handler: handler)
-        case .direct(let createsPathAhead):
-            writes.flush(path, in: entry.session)
-            if createsPathAhead { createPathsAhead(entry) }
-            entry.session.submit(write.request, deadline: deadline) {
-                entry.driver.created(write.outcome(of: $0), createsPath: false, entry)
+            var handler: GroupCommitDriver.Handler = { entry.driver.created($0, .grouped(createsPath: false), entry) }
+            if createsPath { handler = { entry.driver.created($0, .grouped(createsPath: true), entry) } }
+            entry.services.writes.submit(
+                write, in: entry.session, timeout: client.configuration.requestTimeout, handler: handler)
+        case .direct:
+            enterDirectly(write.request, access, entry) {
+                entry.driver.created(write.outcome(of: $0), access, entry)
             }
         }
     }
 
-    private func created(_ result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool, _ entry: Entry) {
+    private func created(
+        _ result: Result<QueueWrite.Outcome, RequestFailure>, _ access: QueueAccess.Entry, _ entry: Entry
+    ) {
         if case .success(let outcome) = result, case .created(let own) = outcome.response, let node = outcome.node {
             withCore { $0.driverState.created = (own.name, node) }
         }
-        var isFirst = false
-        switch QueueAccess.finding(in: result, createsPath: createsPath, lockQueue.policy) {
-        case .createdPath:
-            isFirst = true
-            recordKeyPathCreated(entry)
-        case .contendedKey: entry.services.keys.table.withLock { $0.recordContention(path) }
-        case .sequenceNumbers(let numbers):
-            isFirst = entry.services.fastPaths.recordCreate(
-                sequence: numbers.lowerBound, through: numbers.upperBound, in: path)
-            if numbers.lowerBound != numbers.upperBound { withCore { $0.driverState.usedExtraSequenceNumber = true } }
-        case .nothing: break
-        }
-        entry.post(.created(result.flatMap(\.response.own), isFirst: isFirst))
+        let finding = QueueAccess.finding(in: result, of: access, lockQueue.policy)
+        let isFirst = record(finding, in: 0, entry)
+        entry.post(.created(finding.result(from: result), isFirst: isFirst))
     }
 
     private func delete(_ name: String, recording: Bool, _ entry: Entry) {
@@ -105,7 +83,7 @@ extension QueueDriver {
         let exit = withCore { core in
             swap(&handoffs, &core.handoffs)
             return QueueAccess.exit(
-                of: core.machine, deleting: name, usedExtraSequenceNumber: core.driverState.usedExtraSequenceNumber,
+                of: core.machine, deleting: name, usedExtraSequenceNumber: core.usedExtraSequenceNumber,
                 hasLocalSuccessor: !handoffs.isEmpty, isAwaited: isAwaited)
         }
         let last = exit.emptiesThrough
@@ -116,7 +94,8 @@ extension QueueDriver {
                 entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
             }
         }
-        submit(.delete(name, recording: recording), entry) {
+        let request = QueueMachine.QueueRequest.delete(name, recording: recording).request(on: path, .init(acl: []))
+        session.submit(request, deadline: deadline) {
             entry.driver.deleted(name, $0.map { _ in }, emptiesThrough: last, entry)
         }
         for handoff in handoffs { handoff() }
@@ -131,25 +110,11 @@ extension QueueDriver {
         entry.post(.deleted(name: name, result))
     }
 
-    private func verify(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
-        entry.services.verifications.verify([path.appending(unchecked: name)], in: entry.session, deadline: deadline) {
-            [self] result in
-            guard case .failure(let failure) = result, failure.code == .notAuthorized else {
-                return entry.post(queueRequest.event(result.map { _ in .done }))
-            }
-            // The contender cannot read its own znode. The denial shows that the znode exists, and any other write
-            // shows that the session is alive.
-            entry.services.verifications.verify([path], in: entry.session, deadline: deadline) {
-                entry.post(queueRequest.event($0.map { _ in .done }))
-            }
-        }
-    }
-
     /// Writes to the znode without changing its data. If another client has written to it in the meantime, for example
     /// to request a revocation, that data is preserved.
     private func touch(_ name: String, _ queueRequest: QueueMachine.QueueRequest, _ entry: Entry) {
         let node = path.appending(unchecked: name)
-        submit(queueRequest, entry) { [self] result in
+        entry.session.submit(queueRequest.request(on: path, contents), deadline: deadline) { [self] result in
             guard case .failure(let failure) = result, failure.code == .badVersion else {
                 return entry.post(queueRequest.event(result.map { _ in .done }))
             }

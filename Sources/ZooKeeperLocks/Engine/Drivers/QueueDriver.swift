@@ -7,18 +7,10 @@ final class QueueDriver: MachineDriver {
     typealias Machine = QueueMachine
 
     struct DriverState: Sendable {
-        /// The registration of the contender's znode, which the session checks with its heartbeats.
-        var monitoredNode: Session.MonitoredNodeID?
-        /// The listener for a local handoff from a predecessor in the same session.
-        var listener: LocalHandoff.ListenerID?
         /// The data of the contender's znode, in case it has to be written again.
         var record: [UInt8] = []
         /// The znode that was created most recently, so that its path need not be built again.
         var created: (name: String, node: NodePath)?
-        /// Whether the transaction that created the contender's znode also used up the next sequence number.
-        var usedExtraSequenceNumber = false
-        /// Whether the latest entry expected the path of its key to exist, and so did not create it.
-        var expectedKeyPath = false
     }
 
     let lockQueue: LockQueue
@@ -41,15 +33,13 @@ final class QueueDriver: MachineDriver {
 
     func withCore<R: Sendable>(_ body: (inout DriverCore<QueueDriver>) -> R) -> R { core.withLock { body(&$0) } }
 
-    /// Returns the path of one of the contender's znodes.
-    func node(_ name: String) -> NodePath {
+    func node(_ name: String, in queue: Int = 0) -> NodePath {
         withCore { $0.driverState.created?.name == name ? $0.driverState.created?.node : nil }
             ?? path.appending(unchecked: name)
     }
 
     // MARK: Called by the contender
 
-    func reportMissingNode(_ node: NodePath) { post(.nodeMissing(String(node.name))) }
     func downgrade() { post(.downgrade) }
     var lastKnownPosition: QueueView.Ahead? { withCore { $0.machine.lastKnownPosition } }
 
@@ -70,37 +60,6 @@ final class QueueDriver: MachineDriver {
         switch QueueAccess.Predictor(lockQueue.policy) {
         case .fastPath: services.fastPaths.expectsEmptyQueue(at: path)
         case .keyTable: services.keys.table.withLock { $0.expectsMissingPath(path, hash: lockQueue.pathHash) }
-        }
-    }
-
-    func updateSubscriptions(
-        _ subscriptions: QueueMachine.Subscriptions, replacing old: QueueMachine.Subscriptions, of entry: Entry
-    ) {
-        if subscriptions.predecessor != old.predecessor {
-            if let listener = withCore(\.driverState.listener) { entry.services.localHandoff.stopListening(listener) }
-            let listener = subscriptions.predecessor.map {
-                entry.services.localHandoff.listen(to: $0) { entry.post(.predecessorYielded($0)) }
-            }
-            withCore { $0.driverState.listener = listener }
-        }
-        if subscriptions.heartbeatNode != old.heartbeatNode {
-            var monitoredNode = subscriptions.heartbeatNode.map { startMonitoring($0, of: entry) }
-            withCore { swap(&$0.driverState.monitoredNode, &monitoredNode) }
-            if let previous = monitoredNode { entry.session.stopMonitoring(previous) }
-        }
-    }
-
-    private func startMonitoring(_ heartbeatNode: QueueMachine.HeartbeatNode, of entry: Entry)
-        -> Session.MonitoredNodeID
-    {
-        let name = heartbeatNode.own.name
-        let node = node(name)
-        guard heartbeatNode.isHeld else { return entry.session.startMonitoring(node, onEnd: nil) }
-        return entry.session.startMonitoring(node, confirmed: configuration.waitsForConfirmedLease) { end in
-            switch end {
-            case .leaseEnded: entry.post(.leaseEnded(.leaseExpired))
-            case .nodeDeleted: entry.post(.nodeMissing(name))
-            }
         }
     }
 
@@ -146,15 +105,11 @@ final class QueueDriver: MachineDriver {
 }
 
 extension QueueMachine: ContenderMachine {
-    struct Subscriptions: SessionSubscriptions {
-        var heartbeatNode: HeartbeatNode?
-        /// The name of the znode that the contender is waiting for; see ``QueueMachine/awaited``.
-        var predecessor: String?
-
-        static let none = Subscriptions()
+    var subscriptions: Subscriptions {
+        guard let node = heartbeatNode else { return Subscriptions(predecessors: .init(only: awaited)) }
+        return Subscriptions(
+            heartbeatNodes: .init(only: node.own.name), isHeld: node.isHeld, predecessors: .init(only: awaited))
     }
-
-    var subscriptions: Subscriptions { Subscriptions(heartbeatNode: heartbeatNode, predecessor: awaited) }
 }
 
 extension QueueMachine.Event: ContenderEvent {

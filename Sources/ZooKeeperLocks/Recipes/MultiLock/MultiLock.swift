@@ -78,7 +78,7 @@ public struct MultiLock: Sendable {
         }
         let recipe: RecipeKind = stripes != nil ? .stripedLock : keyedParent != nil ? .keyedLock : .multiLock
         var configuration = QueueConfiguration(options, for: recipe)
-        configuration.keyedParent = keyedParent
+        (configuration.keyedParent, configuration.isWithinRecipe) = (keyedParent, keyedParent != nil)
         let policy = configuration.exclusivePolicy
         for path in self.paths.dropFirst() {
             try configuration.validate(
@@ -88,13 +88,15 @@ public struct MultiLock: Sendable {
             first, client: client, configuration: configuration, policy: policy, operation: operation)
         queues = LockTicket.Queues(self.paths, stripes: stripes)
         // Validate a placeholder transaction that has the same size as the real one.
-        let operations = MultiLockMachine.entry(
-            self.paths, uuid: String(repeating: "0", count: 36), policy: policy, record: Owner.record(configuration),
-            acl: options.acl)
-        if let problem = Request.commit(operations).validationError {
+        let entry = JointEntry(
+            into: self.paths, prefix: policy.prefix(uuid: String(repeating: "0", count: 36)),
+            record: Owner.record(configuration), acl: options.acl)
+        if let problem = entry.request.validationError {
             throw ZooKeeperError(
                 problem.code, operation: operation,
-                path: problem.failedOperation.map { self.paths[min($0, self.paths.count - 1)] },
+                path: (self.paths.count == 1 ? 0 : problem.failedOperation).map {
+                    self.paths[min($0, self.paths.count - 1)]
+                },
                 detail: "cannot acquire \(self.paths.count) locks in one transaction: \(problem.detail)")
         }
     }

@@ -58,6 +58,19 @@ extension MachineDriver {
         }
     }
 
+    /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all. The
+    /// contender may have left by then, so the path of a key is deleted too.
+    func abandonCreate(_ prefix: String, _ entry: Entry?) {
+        guard let session = entry?.session else { return }
+        let isKey = configuration.keyedParent != nil
+        for path in paths {
+            session.abandonCreate(of: path.appending(unchecked: prefix)) { _ in
+                guard isKey else { return }
+                session.services.keys.deleteIfEmpty(path, in: session, deadline: .now + session.timeout) { _ in }
+            }
+        }
+    }
+
     /// Starts the deletion of the key paths, after the contender's znodes have been deleted.
     func leaveKeys() {
         guard let parent = configuration.keyedParent, let (entry, ids) = withCore({ $0.keys.take() }) else { return }

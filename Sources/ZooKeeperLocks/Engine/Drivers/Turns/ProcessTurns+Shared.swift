@@ -12,9 +12,8 @@ extension ProcessTurns {
         var payload: [UInt8]?
         var acl: [ACL]
         var waitsForConfirmedLease: Bool
-        var naming: ContenderNaming
+        var policy: QueuePolicy
         var awaitsRelease: Bool
-        var keyedParent: NodePath?
         var metricsName: String?
 
         init(_ lockQueue: LockQueue) {
@@ -26,9 +25,8 @@ extension ProcessTurns {
             payload = configuration.payload
             acl = configuration.acl
             waitsForConfirmedLease = configuration.waitsForConfirmedLease
-            naming = configuration.naming
+            policy = lockQueue.policy
             awaitsRelease = configuration.awaitsRelease
-            keyedParent = configuration.keyedParent
             metricsName = configuration.metricsName
         }
     }

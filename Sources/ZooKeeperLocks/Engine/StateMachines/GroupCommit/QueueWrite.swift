@@ -90,6 +90,12 @@ final class QueueWrite: Sendable {
         return .commit(operations)
     }
 
+    /// Returns the operations that delete a contender's znode and, if `recording`, record it as the queue's last head.
+    static func deletion(of name: String, in path: NodePath, recording: Bool) -> [Transaction.Operation] {
+        let delete = Transaction.Operation.delete(path.appending(unchecked: name), version: nil)
+        return recording ? [delete, .set(path, data: ParentData.recording(name), version: nil)] : [delete]
+    }
+
     // MARK: Responses
 
     /// Interprets the response to ``request``.
@@ -130,5 +136,33 @@ final class QueueWrite: Sendable {
             isFirstEntry = false
         }
         return outcomes
+    }
+}
+
+/// The writes with which one contender enters several queues atomically.
+struct JointEntry: Sendable {
+    private let writes: [QueueWrite]
+
+    init(into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL]) {
+        writes = paths.map {
+            .init(path: $0, kind: .enter(prefix: prefix, record: record, acl: acl, createsPath: false))
+        }
+    }
+
+    var request: Request { writes.count == 1 ? writes[0].request : QueueWrite.transaction(writes) }
+
+    /// Interprets the response to ``request``. The `failedOperation` of a failure is the index of a queue.
+    func outcomes(of result: RequestResult) -> Result<[QueueWrite.Outcome], RequestFailure> {
+        guard writes.count > 1 else { return writes[0].outcome(of: result).map { [$0] } }
+        return result.mapError { failure in
+            // The temporary znode belongs to the first queue, whose ACL may not allow deletes.
+            let index = failure.failedOperation ?? 0
+            let queue = index < writes.count ? index : 0
+            var failure = failure.requiringPermission(
+                index > writes.count ? "delete" : "create", on: writes[queue].path)
+            failure.failedOperation = queue
+            return failure
+        }
+        .flatMap { QueueWrite.outcomes(of: writes, $0).map { .success($0) } ?? .failure(.unexpectedReply) }
     }
 }

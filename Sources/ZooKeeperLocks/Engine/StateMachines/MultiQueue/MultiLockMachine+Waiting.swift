@@ -172,11 +172,6 @@ extension MultiLockMachine {
 
     // MARK: Lease
 
-    mutating func nodeMissing(_ node: Node) {
-        guard nodeNames[node.queue] == node.name else { return }
-        forward(.nodeMissing(node.name), to: node.queue)
-    }
-
     mutating func leaseEnded(_ reason: LossReason) {
         if isHeld { lose(reason) }
     }
@@ -186,28 +181,19 @@ extension MultiLockMachine {
         actions.append(.lose(reason))
     }
 
-    struct HeartbeatNodes: Hashable, Sendable {
-        var nodes: [Node]
-        var isHeld: Bool
-    }
-
-    /// The znodes whose existence the session's heartbeats should check. For a holder, this includes all of its znodes.
+    /// The names of the znodes that the session's heartbeats should check. For a holder, these are all of its znodes.
     /// For a contender that may be granted the lock soon, one is enough, because only the session needs to be verified.
-    var heartbeatNodes: HeartbeatNodes? {
+    var heartbeatNodes: [String] {
         switch phase {
-        case .held(isLost: false): HeartbeatNodes(nodes: nodes, isHeld: true)
-        case .verifying: HeartbeatNodes(nodes: Array(nodes.prefix(1)), isHeld: false)
-        case .waiting where queues.allSatisfy { $0.heartbeatNode != nil }:
-            HeartbeatNodes(nodes: Array(nodes.prefix(1)), isHeld: false)
-        default: nil
+        case .held(isLost: false): nodes.map(\.name)
+        case .waiting where queues.contains { $0.heartbeatNode == nil }: []
+        case .waiting, .verifying: nodeNames[0].map { [$0] } ?? []
+        default: []
         }
     }
 
-    /// The znodes that the contender is waiting for.
-    var awaited: [Node] {
-        guard case .waiting = phase else { return [] }
-        return queues.indices.compactMap { queue in queues[queue].awaited.map { Node(queue: queue, name: $0) } }
-    }
+    /// The names of the znodes that the contender is waiting for.
+    var awaited: [String] { if case .waiting = phase { queues.compactMap(\.awaited) } else { [] } }
 }
 
 extension QueueMachine {

@@ -18,7 +18,7 @@ struct MultiLockMachine: Sendable {
     struct Entered: Hashable, Sendable {
         /// The names of the znodes, one for each queue.
         var names: [String]
-        /// The ID of the transaction, which all the znodes share, or `nil` if the response did not contain it.
+        /// The ID of the transaction, which all the znodes share, or `nil` if the response was lost.
         var czxid: Int64?
     }
 
@@ -45,7 +45,6 @@ struct MultiLockMachine: Sendable {
         case removed(Node)
         /// An event for the machine of one queue.
         case inQueue(Int, QueueMachine.Event)
-        case nodeMissing(Node)
         case leaseEnded(LossReason)
         case paused(step: Int)
         case connected
@@ -59,7 +58,7 @@ struct MultiLockMachine: Sendable {
     enum Action: Hashable, Sendable {
         /// Create a znode in each queue in one transaction. Unless the queues are expected to be empty, a `list` action
         /// follows without waiting for the response.
-        case create(uuid: String)
+        case create(prefix: String)
         /// List all queues.
         case list(step: Int)
         /// Read the stripe layout from the parent of the stripes.
@@ -213,7 +212,6 @@ struct MultiLockMachine: Sendable {
         case .removedAll(let result): removedAll(result)
         case .removed(let node): removed(node)
         case .inQueue(let queue, let event): forward(event, to: queue)
-        case .nodeMissing(let node): nodeMissing(node)
         case .leaseEnded(let reason): leaseEnded(reason)
         case .paused(let step): paused(step)
         case .connected: connected()
@@ -237,7 +235,7 @@ struct MultiLockMachine: Sendable {
             resetQueues()
             isCreateUnresolved = false
             transition(to: .entering(created: nil, emptyListings))
-            actions.append(.create(uuid: uuid))
+            actions.append(.create(prefix: policy.prefix(uuid: uuid)))
             requestListings()
         case .createParents:
             transition(to: .creatingParents(Array(repeating: nil, count: count)))
@@ -303,88 +301,18 @@ struct InjectedMultiLockBugs: Hashable, Sendable {
 // MARK: - Requests and responses
 
 extension MultiLockMachine {
-    /// A request that the machine sends to ZooKeeper. See ``QueueMachine/QueueRequest``.
-    enum MultiQueueRequest: Hashable, Sendable {
-        /// A request from the machine of one queue.
-        case inQueue(Int, QueueMachine.QueueRequest)
-        case create(uuid: String)
-        case list(step: Int, queue: Int)
-        case createParent(step: Int, queue: Int)
-        case readCzxid(Node, step: Int)
-        case flush(step: Int)
-        case verify([Node], step: Int)
-        case removeAll([Node], recording: [Int])
+    /// Returns the transaction of ``Action/removeAll(_:recording:first:)``.
+    static func deletion(of nodes: [Node], recording: [Int], in paths: [NodePath]) -> Request {
+        .commit(
+            nodes.flatMap {
+                QueueWrite.deletion(of: $0.name, in: paths[$0.queue], recording: recording.contains($0.queue))
+            })
     }
 }
 
-extension MultiLockMachine.MultiQueueRequest {
-    /// Returns the ZooKeeper request to send.
-    ///
-    /// - Parameter paths: The paths of the queues, in order.
-    func request(on paths: [NodePath], _ policy: QueuePolicy, _ contents: QueueMachine.NodeContents) -> Request {
-        func path(_ node: MultiLockMachine.Node) -> NodePath { paths[node.queue].appending(unchecked: node.name) }
-        switch self {
-        case .inQueue(let queue, let queueRequest): return queueRequest.request(on: paths[queue], contents)
-        case .create(let uuid):
-            let operations = MultiLockMachine.entry(
-                paths, uuid: uuid, policy: policy, record: contents.record, acl: contents.acl)
-            // Avoid a transaction for one queue, because the response to a plain create request includes the znode's
-            // `Stat`.
-            if operations.count == 1, case .create(let path, let data, let mode, let acl) = operations[0] {
-                return .create(path, data: data, mode: mode, acl: acl)
-            }
-            return .commit(operations)
-        case .list(_, let queue): return .children(paths[queue], watch: nil)
-        case .createParent(_, let queue):
-            return .create(paths[queue], data: ParentData.empty, mode: .container, acl: contents.acl)
-        case .readCzxid(let node, _): return .exists(path(node), watch: nil)
-        case .flush: return .commit([.check(paths[0], version: nil)])
-        case .verify(let nodes, _): return .commit(nodes.map { .check(path($0), version: nil) })
-        case .removeAll(let nodes, let recording):
-            var operations: [Transaction.Operation] = []
-            for node in nodes {
-                operations.append(.delete(path(node), version: nil))
-                guard recording.contains(node.queue) else { continue }
-                operations.append(.set(paths[node.queue], data: ParentData.recording(node.name), version: nil))
-            }
-            return .commit(operations)
-        }
-    }
-
-    /// Returns the event that delivers the response to the machine.
-    ///
-    /// - Parameters:
-    ///   - session: The ID of the session that sent the request.
-    ///   - count: The number of queues.
-    ///   - isFirst: Whether the newly created znodes are known to be first in their queues.
-    func event(
-        _ result: RequestResult, in session: @autoclosure () -> Int64, count: Int, isFirst: Bool = false
-    ) -> MultiLockMachine.Event {
-        let done = result.map { _ in }
-        switch self {
-        case .inQueue(let queue, let queueRequest):
-            return .inQueue(queue, queueRequest.event(result.map { .init($0, in: session()) }, isFirst: isFirst))
-        case .create:
-            let entered = result.flatMap { reply -> Result<MultiLockMachine.Entered, RequestFailure> in
-                MultiLockMachine.Entered(reply, count: count).map { .success($0) } ?? .failure(.unexpectedReply)
-            }
-            return .created(entered, isFirst: isFirst)
-        case .list(let step, let queue):
-            let listing = result.flatMap { reply -> Result<QueueListing, RequestFailure> in
-                guard case .children(let names, _) = reply else { return .failure(.unexpectedReply) }
-                return .success(QueueListing(names))
-            }
-            return .listed(step: step, queue: queue, listing)
-        case .createParent(let step, let queue): return .parentCreated(step: step, queue: queue, done)
-        case .readCzxid(_, let step):
-            let node = result.flatMap { reply -> Result<(czxid: Int64, isOurs: Bool), RequestFailure> in
-                guard case .stat(let stat) = reply else { return .failure(.unexpectedReply) }
-                return .success((stat.czxid, stat.ephemeralOwner == session()))
-            }
-            return .czxidRead(step: step, node)
-        case .flush(let step): return .flushed(step: step, done)
-        case .verify(_, let step): return .verified(step: step, done)
-        case .removeAll: return .removedAll(done)
-        }
+extension MultiLockMachine.Entered {
+    init(_ outcomes: [QueueWrite.Outcome]) {
+        let nodes = outcomes.compactMap { try? $0.response.own.get() }
+        self.init(names: nodes.map(\.name), czxid: nodes.first?.czxid)
     }
 }

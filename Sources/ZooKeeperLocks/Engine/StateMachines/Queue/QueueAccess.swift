@@ -56,18 +56,27 @@ enum QueueAccess {
         case nothing
         /// The contender created the key's path, and is therefore first.
         case createdPath
-        /// Another session uses the key.
+        /// Another session uses the key, and has created or deleted its path.
         case contendedKey
         /// The sequence numbers that the entry used up, from which the fast path may conclude that it is first.
         case sequenceNumbers(ClosedRange<Int32>)
+
+        /// Returns the result of the entry for its machine.
+        func result(from outcome: Result<QueueWrite.Outcome, RequestFailure>) -> Result<
+            QueueMachine.OwnNode, RequestFailure
+        > {
+            if case .contendedKey = self { .failure(.wrongPrediction) } else { outcome.flatMap(\.response.own) }
+        }
     }
 
     static func finding(
-        in result: Result<QueueWrite.Outcome, RequestFailure>, createsPath: Bool = false, _ policy: QueuePolicy
+        in result: Result<QueueWrite.Outcome, RequestFailure>, of entry: Entry, _ policy: QueuePolicy
     ) -> Finding {
         switch result {
-        case .success where createsPath: .createdPath
-        case .failure(let failure) where createsPath && failure.code == .nodeExists: .contendedKey
+        case .success where entry.createsPath: .createdPath
+        case .failure(let failure) where entry.createsPath && failure.code == .nodeExists: .contendedKey
+        case .failure(let failure) where entry == .direct(createsPathAhead: false) && failure.code == .noNode:
+            policy.pathIsTemporary ? .contendedKey : .nothing
         // A semaphore's contender always needs a listing, because it must count the reserved permits.
         case .success(let outcome) where Predictor(policy) == .fastPath && !policy.isSemaphore:
             outcome.sequenceNumbers.map(Finding.sequenceNumbers) ?? .nothing
@@ -95,11 +104,24 @@ enum QueueAccess {
         hasLocalSuccessor: Bool = false, isAwaited: Bool = true
     ) -> Exit {
         guard let node = machine.firstNode, node.string == name else { return Exit(isGrouped: false) }
-        let last = node.sequence.rawValue &+ (usedExtraSequenceNumber ? 1 : 0)
         let isUncontended = machine.isReleasingWithoutContention
         // A caller that continues without the response relies on its next request being executed after the deletion.
         return Exit(
             isGrouped: isUncontended && isAwaited && !hasLocalSuccessor,
-            emptiesThrough: Predictor(machine.policy) == .fastPath ? last : nil)
+            emptiesThrough: emptiesThrough(
+                node.sequence, usedExtraSequenceNumber: usedExtraSequenceNumber, machine.policy))
     }
+
+    /// Returns ``Exit/emptiesThrough`` for a znode that is first in its queue.
+    static func emptiesThrough(_ number: SequenceNumber?, usedExtraSequenceNumber: Bool, _ policy: QueuePolicy)
+        -> Int32?
+    {
+        guard let number, Predictor(policy) == .fastPath else { return nil }
+        return number.rawValue &+ (usedExtraSequenceNumber ? 1 : 0)
+    }
+}
+
+extension RequestFailure {
+    /// The failure of an entry that was wrong about whether its queue's path exists. The next one works in either case.
+    static let wrongPrediction = RequestFailure(.nodeExists, detail: "another client has created or deleted the path")
 }

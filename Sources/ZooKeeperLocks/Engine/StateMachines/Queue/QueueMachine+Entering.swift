@@ -111,8 +111,7 @@ extension QueueMachine {
             finish()
         case .failure(let failure) where failure.code == .noNode:
             policy.createsPathAgain(after: parentAttempts) ? begin(.createParents) : fail(failure, "create")
-        case .failure(let failure) where failure.code == .nodeExists && policy.pathIsTemporary:
-            // The request also tried to create the path. Enter the existing queue instead, with a listing.
+        case .failure(.wrongPrediction):
             begin(.enter)
         case .failure(let failure) where failure.isTransient:
             retryLater(.enter)

@@ -111,8 +111,7 @@ extension QueueMachine.QueueRequest {
         case .flush: .commit([.check(path, version: nil)])
         case .readNode(let name, _): .exists(node(name), watch: nil)
         case .delete(let name, recording: false): .delete(node(name), version: nil)
-        case .delete(let name, recording: true):
-            .commit([.delete(node(name), version: nil), .set(path, data: ParentData.recording(name), version: nil)])
+        case .delete(let name, recording: true): .commit(QueueWrite.deletion(of: name, in: path, recording: true))
         }
     }
 
@@ -152,7 +151,7 @@ extension QueueMachine.QueueResponse {
         if case .created(let own) = self { .success(own) } else { .failure(.unexpectedReply) }
     }
 
-    fileprivate var listing: Result<QueueListing, RequestFailure> {
+    var listing: Result<QueueListing, RequestFailure> {
         if case .names(let names) = self { .success(QueueListing(names)) } else { .failure(.unexpectedReply) }
     }
 
@@ -160,7 +159,7 @@ extension QueueMachine.QueueResponse {
         if case .data(let data) = self { .success(data) } else { .failure(.unexpectedReply) }
     }
 
-    fileprivate var node: Result<(czxid: Int64, isOurs: Bool), RequestFailure> {
+    var node: Result<(czxid: Int64, isOurs: Bool), RequestFailure> {
         if case .node(let czxid, let isOurs) = self { .success((czxid, isOurs)) } else { .failure(.unexpectedReply) }
     }
 }

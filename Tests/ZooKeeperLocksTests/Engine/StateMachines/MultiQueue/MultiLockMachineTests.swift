@@ -11,6 +11,8 @@ import ZooKeeper
     private static let uuid = Harness.uuid
     private static let czxid: Int64 = 77
 
+    private func create(_ uuid: String) -> Machine.Action { .create(prefix: "_c_\(uuid)-lock-") }
+
     private func nodes(_ sequences: [Int32]) -> [Node] {
         sequences.enumerated().map { Node(queue: $0, name: Harness.name($1)) }
     }
@@ -31,7 +33,7 @@ import ZooKeeper
     private func entered(onlyIfAvailable: Bool = false) -> Machine {
         var machine = Machine(count: 2, onlyIfAvailable: onlyIfAvailable)
         #expect(
-            machine.handle(.enter(uuid: Self.uuid, isConnected: true)) == [.create(uuid: Self.uuid), .list(step: 1)])
+            machine.handle(.enter(uuid: Self.uuid, isConnected: true)) == [create(Self.uuid), .list(step: 1)])
         return machine
     }
 
@@ -107,7 +109,7 @@ import ZooKeeper
         #expect(machine.handle(.parentCreated(step: 2, queue: 1, .success(()))) == [])
         #expect(
             machine.handle(.parentCreated(step: 2, queue: 0, .success(()))) == [
-                .create(uuid: Self.uuid), .list(step: 3),
+                create(Self.uuid), .list(step: 3),
             ])
     }
 
@@ -163,7 +165,7 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .failure(RequestFailure(.noNode))))
-        #expect(actions == [abandon, .create(uuid: Harness.nextUUID), .list(step: 3)])
+        #expect(actions == [abandon, create(Harness.nextUUID), .list(step: 3)])
     }
 
     /// Another client deleted one of the znodes. The contender must not keep one position while it takes a new one.
@@ -172,7 +174,7 @@ import ZooKeeper
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
         #expect(actions == [.removeAll(nodes([5]), recording: [])])
-        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Harness.nextUUID), .list(step: 3)])
+        #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 3)])
     }
 
     @Test func duplicateNodesAreAllDeleted() {
@@ -216,7 +218,7 @@ import ZooKeeper
         _ = machine.handle(.listed(step: 3, queue: 0, .success([Harness.other(1), Harness.name(5)])))
         let removal = machine.handle(.listed(step: 3, queue: 1, .success([Harness.other(1)])))
         #expect(removal == [.removeAll(nodes([5]), recording: [])])
-        #expect(machine.handle(.removedAll(.success(()))) == [.create(uuid: Harness.nextUUID), .list(step: 4)])
+        #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 4)])
     }
 
     /// A queue machine that is part of a multi-lock cannot re-enter by itself, so it neither lists nor watches.
@@ -237,7 +239,7 @@ import ZooKeeper
         var (machine, _) = placed(ahead: [0])
         #expect(machine.handle(.sessionEnded(.sessionExpired)) == [.awaitSession])
         let uuid = "11111111-2222-3333-4444-555555555555"
-        #expect(machine.handle(.enter(uuid: uuid, isConnected: true)) == [.create(uuid: uuid), .list(step: 3)])
+        #expect(machine.handle(.enter(uuid: uuid, isConnected: true)) == [create(uuid), .list(step: 3)])
     }
 
     @Test func losingOneNodeLosesLockAndReleaseDeletesTheRest() {
@@ -291,7 +293,7 @@ import ZooKeeper
         for found in [StripeLayout(count: 32), StripeLayout(count: 64, hash: "crc-32"), nil] {
             var machine = Machine(count: 1, onlyIfAvailable: false, layout: layout)
             let actions = machine.handle(.enter(uuid: Self.uuid, isConnected: true))
-            #expect(actions == [.create(uuid: Self.uuid), .readLayout(step: 1), .list(step: 1)])
+            #expect(actions == [create(Self.uuid), .readLayout(step: 1), .list(step: 1)])
             _ = machine.handle(.created(.success(.init(names: [Harness.name(5)], czxid: 7))))
             _ = machine.handle(.listed(step: 1, queue: 0, .success([Harness.name(5)])))
             #expect(

@@ -47,11 +47,26 @@ import ZooKeeper
     @Test func onlyAPlainLockLearnsFromSequenceNumbers() {
         let created = Result<_, RequestFailure>.success(
             QueueWrite.Outcome(response: .created(own), skipsSequenceNumber: true))
-        #expect(QueueAccess.finding(in: created, .exclusive) == .sequenceNumbers(7...8))
-        #expect(QueueAccess.finding(in: created, .permits(1, of: 2)) == .nothing)
-        #expect(QueueAccess.finding(in: created, key) == .nothing)
-        #expect(QueueAccess.finding(in: created, createsPath: true, key) == .createdPath)
-        #expect(QueueAccess.finding(in: .failure(RequestFailure(.nodeExists)), createsPath: true, key) == .contendedKey)
+        #expect(
+            QueueAccess.finding(in: created, of: .grouped(createsPath: false), .exclusive) == .sequenceNumbers(7...8))
+        #expect(QueueAccess.finding(in: created, of: .grouped(createsPath: false), .permits(1, of: 2)) == .nothing)
+        #expect(QueueAccess.finding(in: created, of: .grouped(createsPath: false), key) == .nothing)
+        #expect(QueueAccess.finding(in: created, of: .grouped(createsPath: true), key) == .createdPath)
+        #expect(
+            QueueAccess.finding(in: .failure(RequestFailure(.nodeExists)), of: .grouped(createsPath: true), key)
+                == .contendedKey)
+    }
+
+    @Test func missingPathIsAWrongPredictionOnlyForAKeyThatWasExpectedToHaveOne() {
+        let missing = Result<QueueWrite.Outcome, _>.failure(RequestFailure(.noNode))
+        let findings = [(false, key), (true, key), (false, .exclusive)].map {
+            QueueAccess.finding(in: missing, of: .direct(createsPathAhead: $0), $1)
+        }
+        #expect(findings == [.contendedKey, .nothing, .nothing])
+        var machine = entering(key, expectsEmptyQueue: false)
+        _ = machine.handle(.created(findings[0].result(from: missing)))
+        let actions = machine.handle(.listed(step: 1, .failure(RequestFailure(.noNode))))
+        #expect(actions == [.create(prefix: key.prefix(uuid: machine.uuid)), .list(step: 2)])
     }
 
     @Test func exitIsGroupedOnlyIfNoCallerContinuesWithoutItsResponse() {
