@@ -16,6 +16,8 @@ extension SimulationTests {
             case unreadable
             /// Servers forward the writes of lost connections arbitrarily late.
             case late
+            /// Likewise, but the locks are keys.
+            case keys
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
                 var random = SplitMix(seed: seed ^ 0xB0B)
@@ -29,10 +31,12 @@ extension SimulationTests {
                 setting.cancellations = random.below(4)
                 setting.tryLockPercent = random.chance(20) ? 50 : 0
                 setting.isPrivate = self == .unreadable
-                setting.hasLateWrites = self == .late
-                if [.network, .storm, .unreadable, .late].contains(self) { setting.breaks = 1 + random.below(8) }
+                (setting.hasLateWrites, setting.hasKeys) = (self == .late || self == .keys, self == .keys)
+                if [.network, .storm, .unreadable, .late, .keys].contains(self) {
+                    setting.breaks = 1 + random.below(8)
+                }
                 if self == .expiry || self == .storm { setting.expiries = 1 + random.below(4) }
-                if [.interference, .storm, .late].contains(self) {
+                if [.interference, .storm, .late, .keys].contains(self) {
                     setting.deletions = 1 + random.below(4)
                     setting.pathRemovals = random.below(3)
                 }
@@ -48,7 +52,7 @@ extension SimulationTests {
                     setting.breaks = random.below(3)
                     setting.deletions = random.below(2)
                 }
-                if self == .alone || random.chance(50) {
+                if self == .alone || random.chance(50) && self != .keys {
                     var rules = UncontendedFastPath.InjectedBugs()
                     rules.minimumStreak = random.below(2)
                     setting.fastPath = rules
@@ -124,7 +128,7 @@ extension SimulationTests {
             }
             #expect(summary.groupBodies > summary.schedules)
             #expect(summary.watchesJoined > 0)
-            if profile == .late { #expect(summary.lateNodesRemoved > 0) }
+            if profile == .late || profile == .keys { #expect(summary.lateNodesRemoved > 0) }
             if profile == .alone { #expect(summary.groupGrantsWithoutList > summary.schedules / 2) }
         }
 
@@ -135,6 +139,8 @@ extension SimulationTests {
             case oneIsTakenFirst
             /// A contender whose znode was deleted re-enters only that queue instead of all of them.
             case aPlaceIsTakenAnewAlone
+            /// A lost entry commits between two listings, and only the znodes in the later ones are deleted.
+            case partialListingsAreTrusted
 
             func setting(seed: UInt64) -> MultiWorld.Setting {
                 var setting = MultiWorld.Setting()
@@ -149,6 +155,9 @@ extension SimulationTests {
                 case .aPlaceIsTakenAnewAlone:
                     setting.injectedBugs.reentersOnlyOneQueue = true
                     setting.deletions = 4
+                case .partialListingsAreTrusted:
+                    setting.injectedBugs.trustsPartialListings = true
+                    (setting.clients, setting.breaks, setting.hasLateWrites, setting.hasKeys) = (1, 20, true, true)
                 }
                 return setting
             }

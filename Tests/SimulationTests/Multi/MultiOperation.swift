@@ -33,6 +33,8 @@ enum MultiOperation: Hashable, Sendable {
     case ofGroup(GroupRequest)
     /// A watch that belongs to the client rather than to a state machine. See `UncontendedFastPath`.
     case watchParent(NodePath, attempt: Int)
+    /// The requests for the path of a key, whose responses the client ignores.
+    case createPath(NodePath), deletePath(NodePath)
     case leftovers(World.Leftovers.Query)
 
     var isListing: Bool {
@@ -51,6 +53,8 @@ enum MultiOperation: Hashable, Sendable {
             let isParent = if case .createParent = question { true } else { false }
             return ServerRequest(question.request(on: paths, acl: isParent ? [.open] : acl))
         case .watchParent(let path, _): return .get(path, watch: true)
+        case .createPath(let path): return .create(path, data: ParentData.empty, mode: .container, acl: [.open])
+        case .deletePath(let path): return .delete(path, version: nil)
         case .leftovers(let query): return ServerRequest(query.request)
         }
     }
@@ -69,7 +73,7 @@ enum MultiOperation: Hashable, Sendable {
             var result = result
             if case .createParent = question, result.isNodeExistsError { result = .success(.done) }
             return .multi(question.event(result, in: session, paths: paths, isFirst: isFirst))
-        case .watchParent, .leftovers: return nil
+        case .watchParent, .createPath, .deletePath, .leftovers: return nil
         }
     }
 }

@@ -19,6 +19,8 @@ struct MultiClient {
     /// Stands in for the lease clock, which guarantees that the session expires only after this has become `false`.
     var leaseIsValid = true
     var isExpired = false
+    /// Whether another server owns the session, although the connection is still open.
+    var isTakenOver = false
     /// Requests that were sent but have not reached the server.
     var toServer: [MultiRequest] = []
     /// Responses and events that have not reached the client.
@@ -52,7 +54,7 @@ extension MultiWorld {
 
     mutating func dropConnection(_ number: Int) {
         note("client \(number) has lost its connection")
-        clients[number].isConnected = false
+        (clients[number].isConnected, clients[number].isTakenOver) = (false, false)
         // Writes that the server has forwarded are already in the log. The others may still reach the leader.
         clients[number].stragglers += clients[number].toServer.filter(\.request.isWrite)
         (clients[number].toServer, clients[number].toClient) = ([], [])

@@ -80,6 +80,8 @@ enum MultiEvent {
 }
 
 extension MultiWorld {
+    private var policy: QueuePolicy { QueuePolicy(claim: .exclusive, pathIsTemporary: setting.hasKeys) }
+
     // MARK: Rounds
 
     mutating func begin(_ number: Int) {
@@ -100,9 +102,10 @@ extension MultiWorld {
             isGroup
             ? .multi(
                 MultiLockMachine(
-                    count: paths.count, onlyIfAvailable: contender.onlyIfAvailable, injectedBugs: setting.injectedBugs)
+                    count: paths.count, onlyIfAvailable: contender.onlyIfAvailable, policy: policy,
+                    injectedBugs: setting.injectedBugs)
             )
-            : .queue(QueueMachine(onlyIfAvailable: false))
+            : .queue(QueueMachine(onlyIfAvailable: false, policy: policy))
         let actor = MultiAttempt(
             number: actors.count, contender: number, client: contender.client, paths: paths, machine: machine)
         actors.append(actor)
@@ -190,6 +193,9 @@ extension MultiWorld {
     }
 
     private mutating func perform(_ action: QueueMachine.Action, _ actor: Int, in queue: Int?) {
+        if case .create = action, case .queue(let machine) = actors[actor].machine, setting.hasKeys {
+            createPaths(ifAhead: QueueAccess.entry(of: machine), actor)
+        }
         if let operation = QueueOperation(action) {
             return join(actor, operation, in: queue) ? () : send(actor, .operation(queue, operation))
         }
@@ -224,7 +230,9 @@ extension MultiWorld {
     private mutating func perform(_ action: MultiLockMachine.Action, _ actor: Int) {
         let paths = actors[actor].paths
         switch action {
-        case .create(let prefix): send(actor, .ofGroup(.create(prefix: prefix)))
+        case .create(let prefix):
+            createPaths(ifAhead: QueueAccess.entry(ofSeveralQueuesWith: policy, arePathsPinned: false), actor)
+            send(actor, .ofGroup(.create(prefix: prefix)))
         case .list(let step): for queue in paths.indices { send(actor, .ofGroup(.list(step: step, queue: queue))) }
         case .readLayout: break
         case .createParents(let step):
@@ -247,6 +255,11 @@ extension MultiWorld {
         case .end: ended(actor)
         case .notifyRevocation: break
         }
+    }
+
+    private mutating func createPaths(ifAhead entry: QueueAccess.Entry, _ actor: Int) {
+        guard entry == .direct(createsPathAhead: true) else { return }
+        for path in actors[actor].paths { send(actor, .createPath(path)) }
     }
 
     private mutating func granted(_ actor: Int, _ nodes: [NodePath], _ czxid: Int64) {
@@ -287,6 +300,7 @@ extension MultiWorld {
     private mutating func ended(_ actor: Int) {
         actors[actor].hasEnded = true
         actors[actor].pauses = []
+        for path in actors[actor].paths where setting.hasKeys { send(actor, .deletePath(path)) }
         let client = clients[actors[actor].client]
         let left = contenderNodes.filter { node in
             // The UUIDs of one entry differ only in their last digits.

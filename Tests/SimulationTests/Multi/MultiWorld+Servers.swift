@@ -53,8 +53,12 @@ extension MultiWorld {
     mutating func commitDelayedWrite(_ client: Int) {
         let clientRequest = clients[client].stragglers.removeFirst()
         commit(clientRequest, of: client, origin: nil)
-        // The old server has taken over the session, which eventually ends the current connection.
-        guard clients[client].isConnected else { return }
+        // The old server has taken over the session. The client's own server still responds to reads.
+        clients[client].isTakenOver = clients[client].isConnected
+    }
+
+    /// Ends the connection, as the session's next write or heartbeat does after a takeover.
+    mutating func noticeTakeover(_ client: Int) {
         let earlier = clients[client].stragglers
         dropConnection(client)
         // Otherwise each late write could cause another, and the schedule would never end.
@@ -73,6 +77,15 @@ extension MultiWorld {
     /// Delivers the client's next request to its server. A write is forwarded to the leader immediately, even if
     /// earlier requests are pending.
     mutating func serve(_ client: Int) {
+        if clients[client].isTakenOver, clients[client].toServer[0].request.isWrite { return noticeTakeover(client) }
+        // Independent steps would hardly ever place a late write between two reads that were sent together.
+        if setting.hasLateWrites, !clients[client].stragglers.isEmpty, !clients[client].toServer[0].request.isWrite,
+            random.chance(25)
+        {
+            while !clients[client].stragglers.isEmpty { commitDelayedWrite(client) }
+            while servers[client].applied < log.count, clients[client].isConnected { apply(client) }
+            guard clients[client].isConnected else { return }
+        }
         let clientRequest = clients[client].toServer.removeFirst()
         servers[client].pending.append(clientRequest)
         if clientRequest.request.isWrite { commit(clientRequest, of: client, origin: client) }

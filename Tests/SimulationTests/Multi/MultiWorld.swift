@@ -25,6 +25,8 @@ struct MultiWorld {
         var breaks = 0
         /// Whether the writes of a lost connection can still be executed after the client has reconnected.
         var hasLateWrites = false
+        /// Whether the locks are keys, whose paths the clients create with each entry and delete after it.
+        var hasKeys = false
         var expiries = 0
         var cancellations = 0
         var deletions = 0
@@ -53,7 +55,7 @@ struct MultiWorld {
 
     enum Step: Hashable {
         case enter(Int), endBody(Int), pause(Int, Int)
-        case serve(Int), apply(Int), deliver(Int), straggle(Int), reconnect(Int), renew(Int)
+        case serve(Int), apply(Int), deliver(Int), straggle(Int), reconnect(Int), renew(Int), noticeTakeover(Int)
         case cut(Int), lapse(Int), expire(Int), giveUp(Int), delete(NodePath), reap(NodePath)
     }
 
@@ -176,7 +178,12 @@ struct MultiWorld {
         mutating get {
             var steps = steps
             if setting.hasLateWrites, random.chance(95) {
-                let others = steps.filter { if case .straggle = $0 { false } else { true } }
+                let others = steps.filter {
+                    switch $0 {
+                    case .straggle, .noticeTakeover: false
+                    default: true
+                    }
+                }
                 if !others.isEmpty { steps = others }
             }
             guard setting.idlePercent > 0, random.chance(setting.idlePercent) else { return steps }
@@ -201,6 +208,7 @@ struct MultiWorld {
             if !client.toClient.isEmpty { steps.append(.deliver(number)) }
             if !client.stragglers.isEmpty, mayWrite { steps.append(.straggle(number)) }
             if !client.isConnected { steps.append(.reconnect(number)) }
+            if client.isTakenOver { steps.append(.noticeTakeover(number)) }
             if !client.leaseIsValid, client.isConnected, !client.isExpired { steps.append(.renew(number)) }
         }
         return steps
@@ -241,6 +249,7 @@ struct MultiWorld {
         case .deliver(let number): deliver(number)
         case .straggle(let number): commitDelayedWrite(number)
         case .reconnect(let number): reconnect(number)
+        case .noticeTakeover(let number): noticeTakeover(number)
         case .renew(let number): clients[number].leaseIsValid = true
         case .cut(let number):
             budget.breaks -= 1

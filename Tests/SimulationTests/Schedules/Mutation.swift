@@ -181,7 +181,7 @@ enum Mutation: String, CaseIterable, Sendable {
         case .ownNodeNotChecked: 2
         case .vacancyOfAnotherParent: 50
         case .vacancyBehindOtherReaders: 60
-        case .vacancyFromBeforeTheReconnect: 60
+        case .vacancyFromBeforeTheReconnect: 30
         case .watchJoinedTooEarly: 15
         case .lateCreateCheckedOnce, .lateHandshakeUnnoticed: 3
         default: 1

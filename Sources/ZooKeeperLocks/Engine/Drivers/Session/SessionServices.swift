@@ -45,8 +45,15 @@ extension Session {
     }
 
     /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
-    package func beginCleanup() { services.unfinished.withLock { $0.cleanups += 1 } }
-    package func endCleanup() { services.unfinished.withLock { $0.cleanups -= 1 } }
+    package func beginCleanup() {
+        services.unfinished.withLock { $0.cleanups += 1 }
+        services.leftovers.post(.cleanupBegan, in: self)
+    }
+
+    package func endCleanup() {
+        services.unfinished.withLock { $0.cleanups -= 1 }
+        services.leftovers.post(.cleanupEnded, in: self)
+    }
 
     /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
     /// other clients for as long as the session is alive.

@@ -43,6 +43,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case abandoned(NodePath, Context, deletes: Bool = true)
         /// Delete this znode, and retry until it is deleted or the session ends. An orphan gets only one attempt.
         case discarded(NodePath, Context)
+        /// A contender or a batch is still waiting for its own requests to remove its znodes.
+        case cleanupBegan, cleanupEnded
         case connected
         case timerFired
         case paused
@@ -78,24 +80,33 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private var unlisted: [NodePath] = []
     /// The number of quorum writes and listings in flight.
     private var searchCount = 0
+    /// Whether the latest search is more than the periodic write.
+    private var hasListings = false
     /// The deletes to retry, in their original order.
     private var retries: [Removal] = []
+    /// The number of unfinished removals, and of clean-ups that others are performing.
+    private var removalCount = 0
     private var hasTimer = false
     private var hasOverflowed = false
     private var end: RequestFailure?
     private var actions: [Action] = []
 
-    /// Limits the burst after a reconnect.
-    private static var maximumListings: Int { 1 }
+    /// Limits the burst after a reconnect, but lets even a full history be searched in about as many round trips.
+    private static var maximumListings: Int { 128 }
 
     init(capacity: Int = 16_384) { self.capacity = capacity }
+
+    /// Whether a znode may be blocking a queue. The session must then fail over early, as if it held a lock.
+    var hasWork: Bool { end == nil && (removalCount > 0 || !due.isEmpty || searchCount > 0 && hasListings) }
 
     mutating func handle(_ event: Event) -> [Action] {
         switch event {
         case .abandoned(let path, let context, let deletes):
             if end == nil { remember(path, context, deletes) }
             search()
-        case .discarded(let node, let context): delete(Removal(node: node, context: context))
+        case .discarded(let node, let context): remove(node, context)
+        case .cleanupBegan: removalCount += 1
+        case .cleanupEnded: removalCount -= 1
         case .connected:
             retryDeletes()
             due = Set(requests.keys)
@@ -121,6 +132,11 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
 
     // MARK: Deleting
 
+    private mutating func remove(_ node: NodePath, _ context: Context) {
+        removalCount += 1
+        delete(Removal(node: node, context: context))
+    }
+
     private mutating func delete(_ removal: Removal) {
         if let end { deleted(removal, .failure(end)) } else { actions.append(.send(.delete(removal))) }
     }
@@ -144,6 +160,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             orphans[parent]?.remove(name)
             if orphans[parent]?.isEmpty == true { orphans[parent] = nil }
         }
+        removalCount -= 1
         actions.append(.finish(removal.node, removal.context, result))
     }
 
@@ -173,6 +190,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private mutating func search() {
         guard !requests.isEmpty else { return }
         if searchCount == 0 {
+            hasListings = !due.isEmpty
             (searchCount, unlisted, due) = (1, due.sorted { $0.string < $1.string }, [])
             actions.append(.send(.flush))
         }
@@ -204,7 +222,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             guard let (context, deletes) = forget(String(name.dropLast(suffixLength)), in: parent) else { continue }
             let node = parent.appending(unchecked: name)
             return deletes
-                ? delete(Removal(node: node, context: context)) : actions.append(.finish(node, context, .success(())))
+                ? remove(node, context) : actions.append(.finish(node, context, .success(())))
         }
     }
 }

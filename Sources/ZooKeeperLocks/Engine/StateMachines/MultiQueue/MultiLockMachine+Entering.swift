@@ -183,7 +183,9 @@ extension MultiLockMachine {
     }
 
     private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings) {
-        if found.isEmpty, isCreateUnresolved { actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid))) }
+        // The transaction can commit between two listings, so the earlier ones may have missed their znodes.
+        let isIncomplete = injectedBugs.trustsPartialListings ? found.isEmpty : Set(found.map(\.queue)).count < count
+        if isIncomplete, isCreateUnresolved { actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid))) }
         isCreateUnresolved = false
         if exitReason != nil { return leave(found) }
         if found.isEmpty { return reenter() }

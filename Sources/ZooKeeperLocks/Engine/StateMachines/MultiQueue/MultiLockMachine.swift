@@ -69,7 +69,7 @@ struct MultiLockMachine: Sendable {
         case readCzxid(Node, step: Int)
         /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
-        /// Leave an entry transaction that has not been executed to ``LeftoverNodes``.
+        /// Leave an entry transaction whose znodes were not all found to ``LeftoverNodes``.
         case abandonCreate(prefix: String)
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case verify([Node], step: Int)
@@ -288,12 +288,14 @@ struct MultiLockMachine: Sendable {
     }
 }
 
-/// Bugs that tests deliberately inject into ``MultiLockMachine``. They break the rules that prevent deadlock, and the
-/// simulation must detect the result. Production code always uses ``none``.
+/// Bugs that tests deliberately inject into ``MultiLockMachine``. Each can block a queue, and the simulation
+/// must detect that. Production code always uses ``none``.
 struct InjectedMultiLockBugs: Hashable, Sendable {
     /// Bug: when the contender's znode is deleted from one queue, re-enters only that queue and keeps its positions in
     /// the others.
     var reentersOnlyOneQueue = false
+    /// Bug: after a lost entry, deletes the znodes that the listings show, and assumes that there are no others.
+    var trustsPartialListings = false
 
     static let none = InjectedMultiLockBugs()
 }

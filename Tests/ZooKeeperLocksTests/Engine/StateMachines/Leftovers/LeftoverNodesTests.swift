@@ -96,6 +96,36 @@ import ZooKeeper
         #expect(send(.paused) == [])
     }
 
+    @Test mutating func thousandsOfParentsAreListedInFewRoundTrips() {
+        nodes = LeftoverNodes()
+        for key in 0..<2000 { send(.abandoned(NodePath(unchecked: "/\(key)/x"), ())) }
+        var bursts: [Int] = []
+        while !inFlight.isEmpty {
+            bursts.append(inFlight.count)
+            for _ in inFlight.indices { respond(.children([], Stat())) }
+        }
+        #expect(bursts.count < 25 && bursts.max() == 128 && bursts.reduce(0, +) == 2002)
+    }
+
+    @Test mutating func onlyPendingDeletesAndListingsCountAsWork() {
+        abandon("x")
+        #expect(nodes.hasWork)
+        list([])
+        send(.timerFired)
+        #expect(!nodes.hasWork)
+        respond()
+        send(.connected)
+        list(["x"])
+        fail(.connectionLost)
+        #expect(nodes.hasWork)
+        send(.cleanupBegan)
+        send(.paused)
+        respond()
+        #expect(nodes.hasWork)
+        send(.cleanupEnded)
+        #expect(!nodes.hasWork)
+    }
+
     @Test mutating func deniedDeleteOfAMissingZnodeLeavesNoOrphan() {
         discard("x")
         #expect(fail(.notAuthorized) + fail(.noNode) == ["exists", "finish /a/x: noNode"])

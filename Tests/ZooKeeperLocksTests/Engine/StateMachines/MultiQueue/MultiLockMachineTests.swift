@@ -168,12 +168,12 @@ import ZooKeeper
         #expect(actions == [abandon, create(Harness.nextUUID), .list(step: 3)])
     }
 
-    /// Another client deleted one of the znodes. The contender must not keep one position while it takes a new one.
+    /// Another client deleted one of the znodes, or the transaction committed between the listings.
     @Test func incompleteSetOfNodesIsDeletedBeforeReentry() {
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
-        #expect(actions == [.removeAll(nodes([5]), recording: [])])
+        #expect(actions == [abandon, .removeAll(nodes([5]), recording: [])])
         #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 3)])
     }
 
