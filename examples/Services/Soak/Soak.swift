@@ -112,7 +112,7 @@ struct Soak: AsyncParsableCommand, Sendable {
         if tls { servers.member.tls = .mutual }
         if productionTiming {
             (servers.tickTime, servers.initLimit, servers.syncLimit) = (.milliseconds(500), 40, 3)
-            servers.member.additionalSettings["maxSessionTimeout"] = "40000"
+            servers.member.additionalSettings = ["maxSessionTimeout": "40000", "forceSync": "yes"]
         }
         return try await PartitionableEnsemble.with(configuration: servers, seed: seed) { ensemble in
             try await withProxies(to: ensemble.ensemble.members[...]) { proxies -> Verdict in
