@@ -61,7 +61,7 @@ extension FaultTests {
             }
         }
 
-        @Test(.enabled(if: Self.rounds > 1, "Debian's ZooKeeper 3.8.0 can hang after such a pause; set FAULT_RUNS"))
+        @Test(.enabled(if: Self.rounds > 1, "on a fast disk, a race in ZooKeeper 3.8.0 may fail it; set FAULT_RUNS"))
         func holdersSurviveAPauseOfAllServersAndTheElectionAfterIt() async throws {
             let (count, pause) = (100, 2.95)
             try await TestEnsemble.with(configuration: Self.shippedSettings()) { ensemble in
@@ -138,11 +138,12 @@ extension FaultTests {
                     configuration.transport = transport
                     try await ZooKeeperClient.with(configuration) { client in
                         let lease = isClaim ? nil : try await client.lock("/lock").acquire()
-                        let batch = isClaim ? try await client.batchClaim("/rows").claim(["x"], upTo: 1) : nil
+                        var batch = isClaim ? try await client.batchClaim("/rows").claim(["x"], upTo: 1) : nil
                         let states = client.states
                         await proxy.freeze(on: .open)
                         await lease?.release()
-                        await batch?.release()
+                        // A batch that is dropped releases its items in the background.
+                        _ = batch.take()
                         _ = await first(of: states) { $0 == .suspended }
                         let session = try #require(client.keeper.currentSession)
                         #expect(session.transport.network?.departure?.reason == .stalled)

@@ -220,7 +220,7 @@ extension MultiWorld {
         case .reportExit(let departure, _): departed(actor, departure)
         case .awaitSession: enter(actor)
         case .reportOrphan(let name, let failure): report(.failure, "a\(actor) leaves \(name) behind: \(failure.code)")
-        case .abandonCreate(let prefix): abandonCreate(prefix, actor)
+        case .abandonCreate(let prefix): abandonCreate(prefix, in: actors[actor].paths, actor)
         case .discard(let name): discard(name, in: 0, actor)
         case .end: ended(actor)
         default: break
@@ -251,7 +251,7 @@ extension MultiWorld {
         case .reportExit(let departure, _, _): departed(actor, departure)
         case .awaitSession: enter(actor)
         case .reportOrphan(let node, let failure): report(.failure, "a\(actor) leaves \(node) behind: \(failure.code)")
-        case .abandonCreate(let prefix): abandonCreate(prefix, actor)
+        case .abandonCreate(let prefix, let queues): abandonCreate(prefix, in: queues.map { paths[$0] }, actor)
         case .end: ended(actor)
         case .notifyRevocation: break
         }

@@ -5,8 +5,8 @@ import ZooKeeper
 
 /// Models the driver of each session's ``LeftoverNodes``.
 extension MultiWorld {
-    mutating func abandonCreate(_ prefix: String, _ actor: Int) {
-        for path in actors[actor].paths {
+    mutating func abandonCreate(_ prefix: String, in paths: [NodePath], _ actor: Int) {
+        for path in paths {
             postToLeftovers(actors[actor].client, .abandoned(path.appending(unchecked: prefix), nil))
         }
         if setting.hasLateWrites { abandonedPrefixes.append(prefix) }

@@ -35,7 +35,7 @@ extension World {
         for action in clients[number].leftovers.handle(event) {
             switch action {
             case .send(let query):
-                if case .delete(let removal) = query, removal.context == nil,
+                if case .delete(let removal) = query, case .some(nil) = removal.context,
                     !checker.abandonedPrefixes.contains(where: { removal.node.name.hasPrefix($0) })
                 {
                     checker.report("client \(number) removes \(removal.node), which was not abandoned")

@@ -42,7 +42,7 @@ final class MultiLockDriver: MachineDriver {
     func owns(_ name: String) -> Bool { withCore { ContenderName.isName(name, of: $0.machine.uuid) } }
     func defersWatch(on name: String) -> Bool { withCore { $0.machine.isHeld } }
 
-    /// Entering several queues never creates their paths, so only the fast path can save the listings.
+    /// The entry transaction never creates a path, so only the fast path can save the listings.
     func expectsEmptyQueue(in services: SessionServices) -> Bool { services.fastPaths.expectsEmptyQueue(atAll: paths) }
 
     func perform(_ action: MultiLockMachine.Action, of entry: Entry?) {
@@ -60,7 +60,7 @@ final class MultiLockDriver: MachineDriver {
         case .awaitSession:
             unpinPaths()
             ticket.requestAdmission()
-        case .abandonCreate(let prefix): abandonCreate(prefix, entry)
+        case .abandonCreate(let prefix, let queues): abandonCreate(prefix, in: queues.map { paths[$0] }, entry)
         case .discard(let node): entry?.session.discard(path(node)) { _ in entry?.post(.removed(node)) }
         case .reportOrphan(let node, let failure): entry?.session.reportOrphan(path(node), isNameKnown: false, failure)
         case .end:

@@ -79,7 +79,7 @@ final class QueueDriver: MachineDriver {
         case .notifyRevocation(let request): withCore(\.contender)?.handleLeaseEvent(.revocationRequested(request))
         case .reportExit(let reason, let ahead): reportExit(reason, ahead, path)
         case .awaitSession: ticket.requestAdmission()
-        case .abandonCreate(let prefix): abandonCreate(prefix, entry)
+        case .abandonCreate(let prefix): abandonCreate(prefix, in: paths, entry)
         case .discard(let name): entry?.session.discard(node(name)) { entry?.post(.deleted(name: name, $0)) }
         case .reportOrphan(let name, let failure): entry?.session.reportOrphan(node(name), isNameKnown: false, failure)
         case .reportTouchFailure(let name, let failure):

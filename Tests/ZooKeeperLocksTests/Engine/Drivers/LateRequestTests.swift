@@ -147,6 +147,13 @@ import Testing
         }
     }
 
+    @Test func multiLockWorksIfAPathHasAChildWithTheNameOfAGroupsTemporaryZnode() async throws {
+        try await InterceptedEnsemble().with { client, _ in
+            try await client.ensureExists("/a/_t_")
+            #expect(try await client.multiLock(["/a", "/b"]).withLock { $0.fencingToken.rawValue } > 0)
+        }
+    }
+
     @Test func latePinIsRemoved() async throws {
         let ensemble = InterceptedEnsemble()
         try await ensemble.with { client, interceptor in

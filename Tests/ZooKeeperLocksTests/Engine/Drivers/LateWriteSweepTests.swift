@@ -5,10 +5,12 @@ import Testing
 @testable import ZooKeeper
 @testable import ZooKeeperLocks
 
-/// Loses each write of each recipe, and executes it late before each of the client's following requests.
+/// Loses each write of a recipe, and executes it late before each of the client's next 30 requests. Scheduled jobs are
+/// not included, because they depend on a clock.
 @Suite(.lightweight) struct LateWriteSweepTests {
     enum Recipe: CaseIterable {
-        case lock, contendedLock, turns, downgrade, semaphore, multiLock, key, keys, stripes, runOnce, claim
+        case lock, contendedLock, readLock, election, turns, downgrade, semaphore, multiLock, key, keys, stripes,
+            runOnce, claim
 
         func use(_ client: ZooKeeperClient) async throws {
             switch self {
@@ -20,6 +22,8 @@ import Testing
                 try await waitUntil { try await client.children(lock.path).count > 1 }
                 await lease.release()
                 try await next
+            case .readLock: try await client.readWriteLock("/a").readLock.withLock { _ in }
+            case .election: try await client.election("/a").withLeadership { _ in }
             case .turns:
                 try await client.lock("/a", options: .init(fairness: .perProcess(maxConsecutive: 2))).withLock { _ in }
             case .downgrade:

@@ -60,7 +60,7 @@ extension MachineDriver {
 
     /// Makes the session delete the contender's znodes with this prefix, if a server creates them after all. The
     /// contender may have left by then, so the path of a key is deleted too.
-    func abandonCreate(_ prefix: String, _ entry: Entry?) {
+    func abandonCreate(_ prefix: String, in paths: [NodePath], _ entry: Entry?) {
         guard let session = entry?.session else { return }
         let isKey = configuration.keyedParent != nil
         for path in paths {

@@ -3,7 +3,8 @@ package import ZooKeeper
 
 /// The lock engine's state for one session, which all of its contenders share.
 ///
-/// The session owns this object, so the services receive the session as an argument and do not retain it.
+/// The session owns this object, so the services receive the session as an argument. None retains it after it
+/// has ended.
 final class SessionServices: Sendable {
     let admission: AdmissionDriver
     /// Up to four requests are in flight before writes are grouped. A few concurrent locks therefore never wait for
@@ -45,15 +46,8 @@ extension Session {
     }
 
     /// Makes a shutdown wait for a bulk deletion of znodes, until ``endCleanup()`` is called.
-    package func beginCleanup() {
-        services.unfinished.withLock { $0.cleanups += 1 }
-        services.leftovers.post(.cleanupBegan, in: self)
-    }
-
-    package func endCleanup() {
-        services.unfinished.withLock { $0.cleanups -= 1 }
-        services.leftovers.post(.cleanupEnded, in: self)
-    }
+    package func beginCleanup() { services.unfinished.withLock { $0.cleanups += 1 } }
+    package func endCleanup() { services.unfinished.withLock { $0.cleanups -= 1 } }
 
     /// Makes a shutdown wait for a holder that has lost its lease but may still be working. The holder's znodes block
     /// other clients for as long as the session is alive.

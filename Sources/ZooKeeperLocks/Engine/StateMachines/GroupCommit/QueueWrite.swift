@@ -65,7 +65,7 @@ final class QueueWrite: Sendable {
     /// A contender's fencing token is the ID of the transaction that created its znode. Only the result of a `set`
     /// operation contains that ID, so the transaction also creates, writes to and deletes a temporary znode that no
     /// other client ever sees.
-    static func transaction(_ writes: [QueueWrite]) -> Request {
+    static func transaction(_ writes: [QueueWrite], temporaryName: String = "_t_") -> Request {
         var operations: [Transaction.Operation] = []
         operations.reserveCapacity(writes.reduce(3) { $0 + $1.operationCount })
         for write in writes {
@@ -82,7 +82,7 @@ final class QueueWrite: Sendable {
             }
         }
         if let host = writes.first(where: \.isEntry) {
-            let temporary = host.path.appending(unchecked: "_t_")
+            let temporary = host.path.appending(unchecked: temporaryName)
             operations.append(.create(temporary, data: [], mode: .ephemeral, acl: .sharedOpen))
             operations.append(.set(temporary, data: [], version: nil))
             operations.append(.delete(temporary, version: nil))
@@ -142,14 +142,19 @@ final class QueueWrite: Sendable {
 /// The writes with which one contender enters several queues atomically.
 struct JointEntry: Sendable {
     private let writes: [QueueWrite]
+    /// It is unique, because a failed entry is not repeated in another way, as that of a group is.
+    private let temporaryName: String
 
     init(into paths: [NodePath], prefix: String, record: [UInt8], acl: [ACL]) {
+        temporaryName = "_t_" + prefix.prefix(36)
         writes = paths.map {
             .init(path: $0, kind: .enter(prefix: prefix, record: record, acl: acl, createsPath: false))
         }
     }
 
-    var request: Request { writes.count == 1 ? writes[0].request : QueueWrite.transaction(writes) }
+    var request: Request {
+        writes.count == 1 ? writes[0].request : QueueWrite.transaction(writes, temporaryName: temporaryName)
+    }
 
     /// Interprets the response to ``request``. The `failedOperation` of a failure is the index of a queue.
     func outcomes(of result: RequestResult) -> Result<[QueueWrite.Outcome], RequestFailure> {

@@ -16,7 +16,8 @@ import ZooKeeper
 struct LeftoverNodes<Context: Sendable>: Sendable {
     struct Removal: Sendable {
         var node: NodePath
-        var context: Context
+        /// `nil` for the periodic attempt to delete an orphan.
+        var context: Context?
         var attempts = 0
     }
 
@@ -60,7 +61,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case startTimer
         /// Send ``Event/paused`` after this pause.
         case pause(QueueMachine.Pause)
-        /// Report a znode that remains until the session ends.
+        /// Report a znode that cannot be deleted.
         case reportOrphan(NodePath, RequestFailure)
         /// Report that the oldest requests are being forgotten. This occurs at most once.
         case reportOverflow
@@ -91,8 +92,8 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
     private var end: RequestFailure?
     private var actions: [Action] = []
 
-    /// Limits the burst after a reconnect, but lets even a full history be searched in about as many round trips.
-    private static var maximumListings: Int { 128 }
+    /// Limits the concurrent listings and retries of orphans. Even a full history is searched in 128 round trips.
+    private static var maximumBurst: Int { 128 }
 
     init(capacity: Int = 16_384) { self.capacity = capacity }
 
@@ -114,10 +115,11 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         case .timerFired:
             hasTimer = false
             search()
+            retryOrphans()
         case .paused: retryDeletes()
         case .response(.flush, let result): searched(nil, result)
         case .response(.list(let parent), let result): searched(parent, result)
-        case .response(.delete(let removal), .failure(let failure)) where failure.code == .notAuthorized:
+        case .response(.delete(let removal), .failure(let failure)) where failure.code == .notAuthorized && end == nil:
             actions.append(.send(.exists(removal)))
         case .response(.exists(let removal), .success): deleted(removal, .failure(RequestFailure(.notAuthorized)))
         case .response(.delete(let removal), let result), .response(.exists(let removal), let result):
@@ -126,13 +128,14 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             (end, requests, history, due, unlisted, orphans) = (RequestFailure(code), [:], [], [], [], [:])
             retryDeletes()
         }
+        if !requests.isEmpty || !orphans.isEmpty, !exchange(&hasTimer, with: true) { actions.append(.startTimer) }
         defer { actions = [] }
         return actions
     }
 
     // MARK: Deleting
 
-    private mutating func remove(_ node: NodePath, _ context: Context) {
+    private mutating func remove(_ node: NodePath, _ context: Context?) {
         removalCount += 1
         delete(Removal(node: node, context: context))
     }
@@ -143,6 +146,12 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
 
     private mutating func retryDeletes() {
         for removal in exchange(&retries, with: []) { delete(removal) }
+    }
+
+    /// The permission may have been granted since. The random choice keeps a few orphans from hiding the others.
+    private mutating func retryOrphans() {
+        let nodes = orphans.flatMap { parent, names in names.map { parent.appending(unchecked: $0) } }
+        for node in nodes.shuffled().prefix(Self.maximumBurst) { remove(node, nil) }
     }
 
     private mutating func deleted(_ removal: Removal, _ result: Result<Void, RequestFailure>) {
@@ -161,7 +170,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             if orphans[parent]?.isEmpty == true { orphans[parent] = nil }
         }
         removalCount -= 1
-        actions.append(.finish(removal.node, removal.context, result))
+        if let context = removal.context { actions.append(.finish(removal.node, context, result)) }
     }
 
     // MARK: Finding late znodes
@@ -194,7 +203,6 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
             (searchCount, unlisted, due) = (1, due.sorted { $0.string < $1.string }, [])
             actions.append(.send(.flush))
         }
-        if !exchange(&hasTimer, with: true) { actions.append(.startTimer) }
     }
 
     /// - Parameter parent: The parent that was listed, or `nil` for the quorum write.
@@ -209,7 +217,7 @@ struct LeftoverNodes<Context: Sendable>: Sendable {
         if let parent, case .success(.children(let names, _)) = result {
             for name in names { removeIfLate(name, in: parent) }
         }
-        while searchCount < Self.maximumListings, let next = unlisted.popLast() {
+        while searchCount < Self.maximumBurst, let next = unlisted.popLast() {
             searchCount += 1
             actions.append(.send(.list(next)))
         }

@@ -184,8 +184,10 @@ extension MultiLockMachine {
 
     private mutating func handleRecoveryResult(_ found: [Node], _ listings: Listings) {
         // The transaction can commit between two listings, so the earlier ones may have missed their znodes.
-        let isIncomplete = injectedBugs.trustsPartialListings ? found.isEmpty : Set(found.map(\.queue)).count < count
-        if isIncomplete, isCreateUnresolved { actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid))) }
+        let missing = Set(0..<count).subtracting(found.map(\.queue)).sorted()
+        if isCreateUnresolved, injectedBugs.trustsPartialListings ? found.isEmpty : !missing.isEmpty {
+            actions.append(.abandonCreate(prefix: policy.prefix(uuid: uuid), queues: missing))
+        }
         isCreateUnresolved = false
         if exitReason != nil { return leave(found) }
         if found.isEmpty { return reenter() }

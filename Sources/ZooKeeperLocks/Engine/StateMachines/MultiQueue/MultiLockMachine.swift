@@ -69,8 +69,8 @@ struct MultiLockMachine: Sendable {
         case readCzxid(Node, step: Int)
         /// Send a quorum write that changes nothing. See ``QueueMachine/Action/flush(step:)``.
         case flush(step: Int)
-        /// Leave an entry transaction whose znodes were not all found to ``LeftoverNodes``.
-        case abandonCreate(prefix: String)
+        /// Leave the znodes of a lost entry that were not found in these queues to ``LeftoverNodes``.
+        case abandonCreate(prefix: String, queues: [Int])
         /// Send a quorum write to verify that the session is alive and that all of these znodes exist.
         case verify([Node], step: Int)
         /// Delete the znodes in one transaction. `recording` lists the queues whose parents record the znode as the

@@ -1,10 +1,10 @@
 import Locking
 import TestSupport
 import Testing
-import ZooKeeperLocks
 import ZooKeeperTestKit
 
 @testable import ZooKeeper
+@testable import ZooKeeperLocks
 
 extension MemoryTurnTests {
     /// Tasks in two processes acquire, time out and cancel at random, optionally with expired sessions and lost
@@ -76,9 +76,13 @@ extension MemoryTurnTests {
                 // lost a response checks the queue again later.
                 for client in [first, second] where !withFaults {
                     let session = try #require(client.keeper.currentSession)
+                    // Two observers stay: the client, and the owner of leftover znodes, which a slow release starts.
+                    let discarded = Promise<Void>()
+                    session.discard(try NodePath("/missing")) { _ in discarded.resolve(()) }
+                    await discarded.value()
                     // The client unregisters the last znode shortly after the server deletes it.
                     try await within(.seconds(20)) {
-                        while session.core.withLock({ $0.lease.monitoredNodes.count > 0 || $0.observers.count > 1 }) {
+                        while session.core.withLock({ $0.lease.monitoredNodes.count > 0 || $0.observers.count > 2 }) {
                             try Task.checkCancellation()
                             await Task.yield()
                         }

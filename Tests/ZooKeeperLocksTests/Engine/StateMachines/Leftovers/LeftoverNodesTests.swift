@@ -134,7 +134,7 @@ import ZooKeeper
 
     @Test mutating func orphanIsReportedOnceAndGetsOneAttemptForEachCall() {
         discard("x")
-        #expect(fail(.notAuthorized) + respond() == ["exists", "orphan", "finish /a/x: notAuthorized"])
+        #expect(fail(.notAuthorized) + respond() == ["exists", "orphan", "finish /a/x: notAuthorized", "timer"])
         discard("x")
         #expect(fail(.notAuthorized) + fail(.notAuthorized) == ["exists", "finish /a/x: notAuthorized"])
         discard("x")
@@ -144,11 +144,26 @@ import ZooKeeper
         #expect(respond() == ["finish /a/x"] && nodes.orphans.isEmpty)
     }
 
+    @Test mutating func orphanIsDeletedOnceThePermissionIsGranted() {
+        discard("x")
+        fail(.notAuthorized)
+        respond()
+        #expect(send(.timerFired) + fail(.notAuthorized) + respond() == ["delete /a/x", "timer", "exists"])
+        #expect(send(.timerFired) + respond() == ["delete /a/x", "timer"])
+        #expect(send(.timerFired) == [] && nodes.orphans.isEmpty && !nodes.hasWork)
+    }
+
     @Test mutating func endOfTheSessionFinishesEveryDelete() {
         for name in ["paused", "sent"] { discard(name) }
         fail(.throttled)
         #expect(send(.sessionEnded(.closed)) == ["finish /a/paused: closed"])
         #expect(fail(.closed) + discard("late") == ["finish /a/sent: closed", "finish /a/late: closed"])
         #expect(abandon("x") == [])
+    }
+
+    @Test mutating func denialThatArrivesAfterTheEndOfTheSessionFinishesItsDelete() {
+        discard("x")
+        send(.sessionEnded(.closed))
+        #expect(fail(.notAuthorized) == ["finish /a/x: notAuthorized"])
     }
 }

@@ -137,7 +137,9 @@ import ZooKeeper
 
     // MARK: Lost responses
 
-    private let abandon = Machine.Action.abandonCreate(prefix: "_c_\(Harness.uuid)-lock-")
+    private func abandon(_ queues: Int...) -> Machine.Action {
+        .abandonCreate(prefix: "_c_\(Harness.uuid)-lock-", queues: queues)
+    }
 
     private func recovering() -> Machine {
         var machine = entered()
@@ -165,7 +167,7 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.other(1)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .failure(RequestFailure(.noNode))))
-        #expect(actions == [abandon, create(Harness.nextUUID), .list(step: 3)])
+        #expect(actions == [abandon(0, 1), create(Harness.nextUUID), .list(step: 3)])
     }
 
     /// Another client deleted one of the znodes, or the transaction committed between the listings.
@@ -173,7 +175,7 @@ import ZooKeeper
         var machine = recovering()
         _ = machine.handle(.listed(step: 2, queue: 0, .success([Harness.name(5)])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
-        #expect(actions == [abandon, .removeAll(nodes([5]), recording: [])])
+        #expect(actions == [abandon(1), .removeAll(nodes([5]), recording: [])])
         #expect(machine.handle(.removedAll(.success(()))) == [create(Harness.nextUUID), .list(step: 3)])
     }
 
@@ -190,7 +192,7 @@ import ZooKeeper
         #expect(machine.handle(.giveUp(.cancelled)) == [])
         _ = machine.handle(.listed(step: 2, queue: 0, .success([])))
         let actions = machine.handle(.listed(step: 2, queue: 1, .success([])))
-        #expect(actions == [abandon, .reportExit(.cancelled, queue: nil, nil), .end])
+        #expect(actions == [abandon(0, 1), .reportExit(.cancelled, queue: nil, nil), .end])
     }
 
     @Test func cancellationDuringRecoveryDeletesFoundNodes() {
