@@ -73,7 +73,7 @@ struct FailoverCheck {
         guard members.allSatisfy({ $0.syncTimeout != nil }), let wait = syncTimeout else {
             return .warning(
                 "cannot check whether a holder survives a silent leader, because syncLimit is unknown",
-                "\(TimeoutCheck.allowConf). With ZooKeeper's sample configuration it does not: see \(Self.procedure)")
+                "\(TimeoutCheck.allowConf). ZooKeeper's sample configuration is too slow: see \(Self.procedure)")
         }
         var reason = "the followers replace it after \(wait.brief)"
         if snapshot > .milliseconds(100) {
