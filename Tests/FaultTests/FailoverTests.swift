@@ -1,4 +1,6 @@
 import Foundation
+import Glibc
+import Locking
 import TestSupport
 import Testing
 import ZooKeeperFaultKit

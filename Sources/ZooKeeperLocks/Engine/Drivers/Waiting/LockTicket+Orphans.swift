@@ -1,3 +1,4 @@
+import Locking
 import ZooKeeper
 
 /// Keeps a call from waiting behind a znode that its own client failed to delete.
