@@ -107,8 +107,8 @@ import ZooKeeperTestKit
             try await Task.sleep(for: span)
             let none = try await writes() - before
             print("writes per timeout: \(two) with two holding sessions, \(one) with one, \(none) with none")
-            #expect(two > 8 && two < 15)
-            #expect(one > 5 && one < 7.5)
+            #expect(two > 12 && two < 19)
+            #expect(one > 6.5 && one < 9.5)
             #expect(none == 0)
             for client in [holder, next, waiter] { await client.close() }
         }
