@@ -1,7 +1,7 @@
 import Locking
 import ZooKeeper
 
-/// The requests with which every driver enters, verifies and leaves its queues. ``QueueAccess`` makes the choices.
+/// The requests with which every driver enters its queues and verifies its znodes. ``QueueAccess`` makes the choices.
 extension MachineDriver {
     /// Sends a request for one queue that needs no further steps.
     func submit(
