@@ -1,8 +1,8 @@
 #ifndef CZOOKEEPER_SECURITY_H
 #define CZOOKEEPER_SECURITY_H
 
-// The parts of OpenSSL 3, Cyrus SASL 2 and MIT Kerberos that this package uses. They are declared here so that building
-// needs none of their headers. The libraries keep their ABI stable within a major version.
+// The parts of OpenSSL 3 and 1.1, Cyrus SASL 2 and MIT Kerberos that this package uses. They are declared here so that
+// building needs none of their headers. The libraries keep their ABI stable within a major version.
 
 #include <dlfcn.h>
 #include <stddef.h>
@@ -12,6 +12,8 @@
 #define CZK_BIND(result, name, parameters)                                                                                 \
     if (!(symbol = dlsym(library, #name))) return #name;                                                                   \
     table->name = (result(*) parameters)symbol;
+#define CZK_DECLARE_OPTIONAL(result, name, parameters) result(*_Nullable name) parameters;
+#define CZK_BIND_OPTIONAL(result, name, parameters) table->name = (result(*) parameters)dlsym(library, #name);
 
 // MARK: OpenSSL
 
@@ -22,6 +24,16 @@ struct czk_x509;
 struct czk_key;
 struct czk_pkcs12;
 
+// `NAME_CONSTRAINTS`, whose fields are stacks of `GENERAL_SUBTREE`.
+struct czk_name_constraints {
+    void *permitted, *excluded;
+};
+
+// The start of a `GENERAL_SUBTREE`.
+struct czk_subtree {
+    void *name;
+};
+
 #define CZK_OPENSSL_FUNCTIONS(X)                                                                                           \
     X(const void *, TLS_client_method, (void))                                                                             \
     X(struct czk_ssl_context *, SSL_CTX_new, (const void *))                                                               \
@@ -30,12 +42,9 @@ struct czk_pkcs12;
     X(uint64_t, SSL_CTX_set_options, (struct czk_ssl_context *, uint64_t))                                                 \
     X(void, SSL_CTX_set_verify, (struct czk_ssl_context *, int, void *))                                                   \
     X(int, SSL_CTX_set_default_verify_dir, (struct czk_ssl_context *))                                                     \
-    X(int, SSL_CTX_set_default_verify_store, (struct czk_ssl_context *))                                                   \
     X(struct czk_ssl *, SSL_new, (struct czk_ssl_context *))                                                               \
     X(void, SSL_free, (struct czk_ssl *))                                                                                  \
     X(long, SSL_ctrl, (struct czk_ssl *, int, long, const char *))                                                         \
-    X(int, SSL_set1_host, (struct czk_ssl *, const char *))                                                                \
-    X(void, SSL_set_hostflags, (struct czk_ssl *, unsigned))                                                               \
     X(void, SSL_set_bio, (struct czk_ssl *, struct czk_bio *, struct czk_bio *))                                           \
     X(int, SSL_connect, (struct czk_ssl *))                                                                                \
     X(int, SSL_read, (struct czk_ssl *, void *, int))                                                                      \
@@ -78,6 +87,31 @@ struct czk_pkcs12;
     X(void *, SSL_CTX_get0_param, (struct czk_ssl_context *))                                                              \
     X(int, X509_VERIFY_PARAM_set_flags, (void *, unsigned long))                                                           \
     X(void, X509_STORE_set_check_issued, (void *, int (*)(void *, struct czk_x509 *, struct czk_x509 *)))                  \
+    X(int, SSL_CTX_load_verify_locations, (struct czk_ssl_context *, const char *, const char *))                          \
+    X(int, SSL_CTX_get_security_level, (struct czk_ssl_context *))                                                         \
+    X(void *, SSL_get0_param, (struct czk_ssl *))                                                                          \
+    X(int, X509_VERIFY_PARAM_set1, (void *, const void *))                                                                 \
+    X(int, X509_VERIFY_PARAM_set1_host, (void *, const char *, size_t))                                                    \
+    X(int, X509_VERIFY_PARAM_set1_ip_asc, (void *, const char *))                                                          \
+    X(void, X509_VERIFY_PARAM_set_hostflags, (void *, unsigned))                                                           \
+    X(void, X509_VERIFY_PARAM_set_auth_level, (void *, int))                                                               \
+    X(void *, X509_STORE_CTX_new, (void))                                                                                  \
+    X(void, X509_STORE_CTX_free, (void *))                                                                                 \
+    X(int, X509_STORE_CTX_init, (void *, void *, struct czk_x509 *, void *))                                               \
+    X(int, X509_STORE_CTX_set_default, (void *, const char *))                                                             \
+    X(void *, X509_STORE_CTX_get0_param, (void *))                                                                         \
+    X(void *, X509_STORE_CTX_get0_chain, (void *))                                                                         \
+    X(void *, X509_STORE_CTX_get0_untrusted, (void *))                                                                     \
+    X(int, X509_STORE_CTX_get_error, (void *))                                                                             \
+    X(int, X509_verify_cert, (void *))                                                                                     \
+    X(int, X509_check_trust, (struct czk_x509 *, int, int))                                                                \
+    X(int, X509_cmp_current_time, (const void *))                                                                          \
+    X(void *, X509_get_ext_d2i, (struct czk_x509 *, int, int *, int *))                                                    \
+    X(void, NAME_CONSTRAINTS_free, (void *))                                                                               \
+    X(void *, GENERAL_NAME_get0_value, (const void *, int *))                                                              \
+    X(const unsigned char *, ASN1_STRING_get0_data, (const void *))                                                        \
+    X(int, ASN1_STRING_length, (const void *))                                                                             \
+    X(const char *, OpenSSL_version, (int))                                                                                \
     X(void, EVP_PKEY_free, (struct czk_key *))                                                                             \
     X(struct czk_x509 *, d2i_X509_bio, (struct czk_bio *, void *))                                                         \
     X(struct czk_key *, d2i_PrivateKey_bio, (struct czk_bio *, void *))                                                    \
@@ -90,9 +124,6 @@ struct czk_pkcs12;
     X(int, PKCS12_parse, (struct czk_pkcs12 *, const char *, struct czk_key **, struct czk_x509 **, void **))              \
     X(int, PKCS12_verify_mac, (struct czk_pkcs12 *, const char *, int))                                                    \
     X(void, PKCS12_free, (struct czk_pkcs12 *))                                                                            \
-    X(void *, OSSL_LIB_CTX_new, (void))                                                                                    \
-    X(void *, OSSL_LIB_CTX_set0_default, (void *))                                                                         \
-    X(void *, OSSL_PROVIDER_load, (void *, const char *))                                                                  \
     X(int, ERR_set_mark, (void))                                                                                           \
     X(int, ERR_pop_to_mark, (void))                                                                                        \
     X(void, ERR_clear_error, (void))                                                                                       \
@@ -100,14 +131,23 @@ struct czk_pkcs12;
     X(const char *, ERR_reason_error_string, (unsigned long))                                                              \
     X(int, OPENSSL_init_ssl, (uint64_t, const void *))
 
+// These are NULL with OpenSSL 1.1.
+#define CZK_OPENSSL_3_FUNCTIONS(X)                                                                                         \
+    X(int, SSL_CTX_set_default_verify_store, (struct czk_ssl_context *))                                                   \
+    X(void *, OSSL_LIB_CTX_new, (void))                                                                                    \
+    X(void *, OSSL_LIB_CTX_set0_default, (void *))                                                                         \
+    X(void *, OSSL_PROVIDER_load, (void *, const char *))
+
 struct czk_openssl {
     CZK_OPENSSL_FUNCTIONS(CZK_DECLARE)
+    CZK_OPENSSL_3_FUNCTIONS(CZK_DECLARE_OPTIONAL)
 };
 
 // Fills the table from a loaded library. Returns the name of the first missing symbol, or NULL on success.
 static inline const char *_Nullable czk_bind_openssl(void *_Nonnull library, struct czk_openssl *_Nonnull table) {
     void *symbol;
     CZK_OPENSSL_FUNCTIONS(CZK_BIND)
+    CZK_OPENSSL_3_FUNCTIONS(CZK_BIND_OPTIONAL)
     return NULL;
 }
 

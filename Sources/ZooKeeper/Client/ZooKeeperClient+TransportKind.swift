@@ -70,6 +70,20 @@ extension ZooKeeperClient.TransportKind {
         return built.first ?? .nio
     }
 
+    /// Describes what verifies the servers' certificates for this transport. This call can block.
+    ///
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
+    package func verifierName(for tls: TLS) throws(ZooKeeperError) -> String {
+        #if NIOTransport
+        if self == .nio { return try NIOTLSConnector(tls).verifierName }
+        #endif
+        #if canImport(Glibc) && !PORTABLE
+        return try OpenSSL.shared().version
+        #else
+        throw notBuiltError
+        #endif
+    }
+
     var notBuiltError: ZooKeeperError {
         let detail =
             self == .nio

@@ -15,7 +15,7 @@ struct CertificateFile: Equatable, Sendable {
     let path: String
     /// What the file is used for, such as "authority file".
     let role: String
-    let bytes: [UInt8]
+    private(set) var bytes: [UInt8]
 
     /// Reads the file, which can block.
     init(_ path: String, role: String) throws(ConnectionFailure) {
@@ -33,6 +33,13 @@ struct CertificateFile: Equatable, Sendable {
             guard bytes.count <= Self.maximumSize else { throw unreadable("it is larger than 16 MiB") }
         }
         self.bytes = bytes
+    }
+
+    /// Returns this file with its contents in another format.
+    func converted(to bytes: [UInt8]) -> Self {
+        var file = self
+        file.bytes = bytes
+        return file
     }
 
     func failure(_ problem: String) -> ConnectionFailure { .tls("cannot load the \(role) \(path): \(problem)") }

@@ -1,5 +1,8 @@
 /// The causes of TLS failures, which both transports report in the same words.
 extension ConnectionFailure {
+    /// The most characters of a certificate's subject or issuer that a message quotes.
+    static let maximumNameLength = 120
+
     static let serverCertificateNotValidYet = tls(
         "the server's certificate or one of its issuers is not valid yet: check this machine's clock")
     static let serverCertificateExpired = tls(
@@ -13,7 +16,7 @@ extension ConnectionFailure {
     }
 
     static func invalidServerCertificate(_ reason: String) -> Self {
-        .tls("the server's certificate is not valid (\(reason)): replace it")
+        .tls("the server's certificate is not valid (\(reason.abbreviated(to: 300))): replace it")
     }
 
     static func serverCertificateDoesNotList(_ host: String) -> Self {

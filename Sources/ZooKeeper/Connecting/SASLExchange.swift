@@ -40,6 +40,8 @@ extension ConnectionFailure {
     }
 
     static func unprovenServer(_ mechanism: String, reason: String) -> Self {
-        .sasl("the server could not prove its identity in SASL \(mechanism) (\(reason)): check the server's address")
+        .sasl(
+            "the server could not prove its identity in SASL \(mechanism) (\(reason.abbreviated(to: 250))): check the "
+                + "server's address")
     }
 }

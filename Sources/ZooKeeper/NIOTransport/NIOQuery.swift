@@ -2,7 +2,32 @@
 import NIOCore
 
 /// Exchanges one message with a server outside a session.
-enum NIOQuery {
+package enum NIOQuery {
+    /// Sends `request` to the first address of a server that responds, and returns at most `limit` bytes. This call blocks.
+    ///
+    /// - Throws: ``ZooKeeperError/Code/hostNotFound``, ``ZooKeeperError/Code/tlsFailed``, or
+    ///   ``ZooKeeperError/Code/connectionLost`` for any other failure.
+    package static func send(
+        _ request: [UInt8], toHost host: String, port: UInt16, tls: TLS, limit: Int, timeout: Duration
+    ) throws(ZooKeeperError) -> [UInt8] {
+        let (connector, loop) = (try NIOTLSConnector(tls), try NIOEventLoop.shared())
+        let lookup = HostResolver.resolve(ConnectString.Server(host: host, port: port))
+        if let failure = lookup.failure {
+            throw ZooKeeperError(.hostNotFound, operation: "connect", detail: "\(host): \(failure)")
+        }
+        var failures: [ConnectionFailure] = []
+        for address in lookup.addresses {
+            do {
+                let client = try connector.makeClient(host: host)
+                return try send(request, to: address, tls: client, limit: limit, timeout: timeout, on: loop)
+            } catch {
+                failures.append(error.on(ServerRoute(address: HostResolver.display(address))))
+            }
+        }
+        let code = failures.compactMap(\.code).first ?? .connectionLost
+        throw ZooKeeperError(code, operation: "connect", detail: failures.summary)
+    }
+
     /// Sends `request` to a numeric address, and blocks until the server has sent `limit` bytes or closed the connection.
     static func send(
         _ request: [UInt8], to address: String, tls: NIOTLSConnector.Client?, limit: Int, timeout: Duration,

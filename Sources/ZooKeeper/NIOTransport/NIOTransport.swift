@@ -110,7 +110,7 @@ extension NIOTransport.Security {
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
     init?(tls: TLS?, sasl: SASL?) throws(ZooKeeperError) {
         guard tls != nil || sasl != nil else { return nil }
-        self.init(tls: tls.map(NIOTLSConnector.init), sasl: try sasl.map(SASLAuthenticator.init))
+        self.init(tls: try tls.map(NIOTLSConnector.init), sasl: try sasl.map(SASLAuthenticator.init))
     }
 }
 #endif

@@ -4,8 +4,10 @@ package enum ServerQuery {
     package struct Response: Sendable {
         package var bytes: [UInt8]
         /// The server's certificate followed by its issuers. This is empty without TLS.
-        package var serverCertificates: [CertificateSummary]
+        package var serverCertificates: [CertificateSummary] = []
         package var clientCertificate: CertificateSummary?
+
+        package init(bytes: [UInt8]) { self.bytes = bytes }
 
         package var text: String { String(decoding: bytes, as: UTF8.self) }
     }
@@ -77,9 +79,11 @@ package enum ServerQuery {
         var server = BlockingChannel(channel: channel, deadline: deadline)
         try server.connect()
         try server.send(request)
-        return Response(
-            bytes: try server.receive(upTo: limit), serverCertificates: tls?.serverCertificates ?? [],
-            clientCertificate: tls?.clientCertificate)
+        var response = Response(bytes: try server.receive(upTo: limit))
+        (response.serverCertificates, response.clientCertificate) = (
+            tls?.serverCertificates ?? [], tls?.clientCertificate
+        )
+        return response
     }
 }
 #endif

@@ -9,6 +9,12 @@ extension String {
         guard unicodeScalars.contains(where: \.isTerminalControl) else { return self }
         return String(String.UnicodeScalarView(unicodeScalars.map { $0.isTerminalControl ? "?" : $0 }))
     }
+
+    /// Returns a ``sanitized`` copy of at most `limit` Unicode scalars, for text whose length a server controls.
+    func abbreviated(to limit: Int) -> String {
+        guard unicodeScalars.count > limit else { return sanitized }
+        return String(unicodeScalars.prefix(limit - 3)).sanitized + "..."
+    }
 }
 
 extension Unicode.Scalar {

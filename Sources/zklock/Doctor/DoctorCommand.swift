@@ -91,7 +91,13 @@ struct DoctorCommand: AsyncParsableCommand {
     }
 
     private func checkSecurity(_ configuration: ZooKeeperClient.Configuration, _ findings: inout Findings) {
-        if let tls = configuration.tls { findings.ok("the connection uses \(tls)") }
+        if let tls = configuration.tls {
+            findings.ok("the connection uses \(tls)")
+            // Later checks report a missing library.
+            if let name = try? ZooKeeperClient.TransportKind.select(nil).verifierName(for: tls) {
+                findings.ok("the servers' certificates are verified by \(name)")
+            }
+        }
         guard let sasl = configuration.sasl else { return }
         guard configuration.tls == nil else { return findings.ok("the connection uses \(sasl)") }
         findings.warning(

@@ -62,12 +62,27 @@ struct ServerProbe: Sendable {
         // Resolving a name and connecting block the thread.
         DetachedThread.start("zk-probe") {
             result.resolve(
-                Result { () throws(ZooKeeperError) in
-                    try ServerQuery.send(
-                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout)
-                })
+                Result { () throws(ZooKeeperError) in try exchange(request, limit: limit, timeout: timeout) })
         }
         return try await result.value().get()
+    }
+
+    private func exchange(_ request: [UInt8], limit: Int, timeout: Duration) throws(ZooKeeperError)
+        -> ServerQuery.Response
+    {
+        do {
+            return try ServerQuery.send(request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout)
+        } catch {
+            #if NIOTransport
+            // This transport works without OpenSSL 3, but does not report when the certificates expire.
+            if error.code == .libraryMissing, let tls, try ZooKeeperClient.TransportKind.select(nil) == .nio {
+                return ServerQuery.Response(
+                    bytes: try NIOQuery.send(
+                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout))
+            }
+            #endif
+            throw error
+        }
     }
 }
 

@@ -66,28 +66,47 @@ struct CertificateFiles {
         }
     }
 
+    /// A transport and its verifier.
+    enum Client {
+        case cTransport
+        #if NIOTransport
+        /// `nil` stands for a system without OpenSSL.
+        case nio(OpenSSLVerifier?)
+        #endif
+
+        /// The client of the transport that the environment selects.
+        static func selected() throws -> Self {
+            #if NIOTransport
+            if SelectedTransport.isNIO { return .nio(try .installed()) }
+            #endif
+            return .cTransport
+        }
+    }
+
     /// Connects to the loopback address as if it belonged to `host`, and returns the reason for a failure.
-    static func connect(
-        to port: UInt16, _ tls: TLS, host: String = "127.0.0.1", overNIO: Bool = SelectedTransport.isNIO
-    ) async -> String? {
+    static func connect(to port: UInt16, _ tls: TLS, host: String = "127.0.0.1", as client: Client? = nil) async
+        -> String?
+    {
         await withCheckedContinuation { continuation in
             DetachedThread.start("test") {
                 do {
-                    continuation.resume(
-                        returning: try query(port, tls, host, overNIO) == Array("HTTP".utf8) ? nil : "no response")
+                    let response = try query(port, tls, host, client ?? .selected())
+                    continuation.resume(returning: response == Array("HTTP".utf8) ? nil : "no response")
                 } catch {
-                    continuation.resume(returning: "\(error)")
+                    let reason = (error as? ConnectionFailure)?.reason ?? "\(error)"
+                    continuation.resume(returning: reason)
                 }
             }
         }
     }
 
-    private static func query(_ port: UInt16, _ tls: TLS, _ host: String, _ overNIO: Bool) throws -> [UInt8] {
+    private static func query(_ port: UInt16, _ tls: TLS, _ host: String, _ client: Client) throws -> [UInt8] {
         let request = Array("GET / HTTP/1.0\r\n\r\n".utf8)
         #if NIOTransport
-        if overNIO {
+        if case .nio(let openSSL) = client {
             return try NIOQuery.send(
-                request, to: "127.0.0.1:\(port)", tls: NIOTLSConnector(tls).makeClient(host: host), limit: 4,
+                request, to: "127.0.0.1:\(port)",
+                tls: NIOTLSConnector(settings: tls, openSSL: openSSL).makeClient(host: host), limit: 4,
                 timeout: .seconds(60), on: NIOEventLoop.shared())
         }
         #endif

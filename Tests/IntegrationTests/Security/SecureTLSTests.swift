@@ -8,7 +8,12 @@ import ZooKeeperTestKit
     @Test func clientVerifiesServerCertificate() async throws {
         try await TestServer.with(Secure.server(tls: .serverOnly)) { server in
             let (valid, authority) = (server.clientConfiguration.patient, try #require(server.authority))
-            try await Secure.expectLockRoundTrip(valid)
+            let lines = Recorder<String>()
+            var verbose = valid.logging(to: lines)
+            verbose.logger.logLevel = .debug
+            try await Secure.expectLockRoundTrip(verbose)
+            await flushLog()
+            #expect(lines.all.contains { $0.contains("certificate verifier") && $0.contains("OpenSSL 3") })
             try await Secure.expectLockRoundTrip(valid.with(servers: "localhost:\(server.port)"))
             await Secure.expectFailure(valid.with(tls: nil), .tlsFailed, mentioning: "requires TLS")
 

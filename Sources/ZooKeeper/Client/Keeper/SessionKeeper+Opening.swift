@@ -63,6 +63,11 @@ extension SessionKeeper {
             return directory.book.targets(usesNames: usesHostNames)
         }
         guard !targets.isEmpty else { throw ZooKeeperError.currentDescriptorShortage() ?? hostNotFound(servers) }
+        if logger.logLevel <= .debug, let tls = configuration.tls,
+            let name = try? ZooKeeperClient.TransportKind.select(configuration.transport).verifierName(for: tls)
+        {
+            logger.report(.debug, "selected the certificate verifier", metadata: ["zookeeper.tls.verifier": "\(name)"])
+        }
         return try makeNetworkTransport(to: targets)
     }
 

@@ -7,15 +7,23 @@ import X509
 /// Prepares TLS connections with one client's settings. It reads the files for each connection, and decodes them again
 /// only if they have changed.
 struct NIOTLSConnector: Sendable {
+    /// What decides whether to trust a server.
+    enum Trust: Sendable {
+        case openSSL(ChainCheck)
+        /// ``ServerVerifier``, on systems without OpenSSL.
+        case swift(TrustStore)
+        /// macOS verifies the chain, if the client uses its trust store.
+        case operatingSystem
+    }
+
     /// The decoded files.
     final class Context: Sendable {
         let settings: TLS
         let context: NIOSSLContext
-        /// `nil` if the operating system verifies the server's chain.
-        let store: TrustStore?
+        let trust: Trust
         let clientCertificate: Certificate?
 
-        fileprivate init(_ source: Source) throws(ConnectionFailure) {
+        fileprivate init(_ source: Source, openSSL: OpenSSLVerifier?) throws(ConnectionFailure) {
             settings = source.settings
             var configuration = TLSConfiguration.makeClientConfiguration()
             configuration.minimumTLSVersion = .tlsv12
@@ -30,12 +38,16 @@ struct NIOTLSConnector: Sendable {
             ]
             // In TLS 1.2, this list also limits the curve of the server's certificate.
             configuration.curves = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1, .secp521r1]
-            let listed = try source.authorities?.certificates(password: settings.authorityPassword)
-            store = (listed ?? source.system?.certificates()).map { TrustStore($0, trustsIntermediates: listed != nil) }
-            if store != nil { configuration.trustRoots = .certificates([]) }
+            // BoringSSL enables these only by name. ZooKeeper offers them by default, so a server may allow no others.
+            configuration.cipherSuites += ":ECDHE-ECDSA-AES128-SHA256:ECDHE-RSA-AES128-SHA256"
+            trust = try source.makeTrust(openSSL)
+            if source.authorities != nil || source.system != nil { configuration.trustRoots = .certificates([]) }
             if let file = source.certificate, let key = source.key {
                 clientCertificate = try configuration.present(
-                    file, keyFile: key, password: settings.keyPassword, completingChainFrom: store)
+                    file, keyFile: key, password: settings.keyPassword, openSSL: openSSL
+                ) { [trust] in
+                    if case .swift(let store) = trust { store } else { try? source.makeStore() }
+                }
             } else {
                 clientCertificate = nil
             }
@@ -67,6 +79,30 @@ struct NIOTLSConnector: Sendable {
         var system: SystemAuthorities?
         var certificate: CertificateFile?
         var key: CertificateFile?
+        var openSSLVersion: String?
+
+        func makeTrust(_ openSSL: OpenSSLVerifier?) throws(ConnectionFailure) -> Trust {
+            guard let openSSL else { return try makeStore().map(Trust.swift) ?? .operatingSystem }
+            guard let authorities else {
+                return .openSSL(
+                    try openSSL.makeCheck(systemFile: system?.file, directories: system?.directories ?? [], settings))
+            }
+            do {
+                return .openSSL(try openSSL.makeCheck(trusting: authorities, settings))
+            } catch {
+                // Without its legacy provider, OpenSSL cannot decrypt the stores of older Java versions.
+                guard let store = try PKCS12Store(authorities, password: settings.authorityPassword) else {
+                    throw error
+                }
+                let decrypted = authorities.converted(to: Array(store.certificates.joined()))
+                return .openSSL(try openSSL.makeCheck(trusting: decrypted, settings))
+            }
+        }
+
+        func makeStore() throws(ConnectionFailure) -> TrustStore? {
+            let listed = try authorities?.certificates(password: settings.authorityPassword)
+            return (listed ?? system?.certificates()).map { TrustStore($0, trustsIntermediates: listed != nil) }
+        }
     }
 
     /// Decoding a large trust store or an encrypted key is slow, so all clients of the process share the
@@ -75,8 +111,8 @@ struct NIOTLSConnector: Sendable {
     private static let maximumContexts = 16
 
     let settings: TLS
-
-    init(_ settings: TLS) { self.settings = settings }
+    /// `nil` if the system has no OpenSSL.
+    let openSSL: OpenSSLVerifier?
 
     /// Reads the files, which can block.
     func makeClient(host: String) throws(ConnectionFailure) -> Client {
@@ -84,7 +120,7 @@ struct NIOTLSConnector: Sendable {
         // Hold the lock while decoding, so that concurrent handshakes wait for one result.
         let context = try Self.contexts.withLock { contexts throws(ConnectionFailure) in
             let known = contexts.first { $0.source == source }?.context
-            let context = if let known { known } else { try Context(source) }
+            let context = if let known { known } else { try Context(source, openSSL: openSSL) }
             contexts = contexts.filter { $0.source.settings != source.settings }.suffix(Self.maximumContexts - 1)
             contexts.append((source, context))
             return context
@@ -99,7 +135,7 @@ struct NIOTLSConnector: Sendable {
     }
 
     private func readFiles() throws(ConnectionFailure) -> Source {
-        var source = Source(settings: settings)
+        var source = Source(settings: settings, openSSLVersion: openSSL?.version)
         if settings.authorityFile.isEmpty {
             source.system = SystemAuthorities()
         } else {
@@ -110,6 +146,18 @@ struct NIOTLSConnector: Sendable {
         let isCombined = settings.keyFile.isEmpty || settings.keyFile == settings.certificateFile
         source.key = isCombined ? source.certificate : try CertificateFile(settings.keyFile, role: "key file")
         return source
+    }
+}
+
+extension NIOTLSConnector {
+    /// Loads OpenSSL if the system has it.
+    init(_ settings: TLS) throws(ZooKeeperError) { self.init(settings: settings, openSSL: try .installed()) }
+
+    /// Describes what verifies the servers' certificates. This call can block.
+    var verifierName: String {
+        if let openSSL { return openSSL.version }
+        let usesSystem = settings.authorityFile.isEmpty && SystemAuthorities() == nil
+        return usesSystem ? "the operating system" : "swift-certificates"
     }
 }
 #endif

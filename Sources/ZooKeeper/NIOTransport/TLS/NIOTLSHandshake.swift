@@ -9,9 +9,9 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// Connects one TLS handshake to the ``ServerVerifier``, and explains its failures. Use it only on the event loop.
+/// Connects one TLS handshake to its verifier, and explains its failures. Use it only on the event loop.
 final class NIOTLSHandshake {
-    /// Runs the verifier's async code on the event loop, so that a busy thread pool cannot delay a reconnect.
+    /// Runs ``ServerVerifier``'s async code on the event loop, so that a busy thread pool cannot delay a reconnect.
     private final class LoopExecutor: TaskExecutor {
         let loop: any NIOCore.EventLoop
 
@@ -33,22 +33,37 @@ final class NIOTLSHandshake {
 
     func makeHandler() throws -> NIOSSLClientHandler {
         let (context, name) = (client.context.context, client.host.isServerName ? client.host.text : nil)
-        guard let store = client.context.store else {
+        let start: @Sendable ([NIOSSLCertificate], EventLoopPromise<NIOSSLVerificationResult>) -> Void
+        switch client.context.trust {
+        case .operatingSystem:
             let handler = try NIOSSLClientHandler(context: context, serverHostname: name)
             self.handler = handler
             return handler
-        }
-        let verifier = ServerVerifier(store: store, settings: settings, host: client.host)
-        let verify: NIOSSLCustomVerificationCallback = { [weak self] certificates, promise in
-            promise.futureResult.assumeIsolated().whenComplete { self?.verdict = $0 }
-            Task.detached(executorPreference: LoopExecutor(promise.futureResult.eventLoop)) {
-                do {
-                    try await verifier.verify(certificates.map { try $0.toDERBytes() })
-                    promise.succeed(.certificateVerified)
-                } catch {
-                    promise.fail(error)
+        case .openSSL(let check):
+            start = { [host = client.host] certificates, promise in
+                // OpenSSL reads the system's directories on demand, and a server can send a chain that is slow to reject.
+                DetachedThread.startOrBorrow("zk-verify") {
+                    let result = Result { try check(certificates.map { try $0.toDERBytes() }, host) }
+                    promise.completeWith(result.map { .certificateVerified })
                 }
             }
+        case .swift(let store):
+            start = {
+                [verifier = ServerVerifier(store: store, settings: settings, host: client.host)] certificates, promise
+                in
+                Task.detached(executorPreference: LoopExecutor(promise.futureResult.eventLoop)) {
+                    do {
+                        try await verifier.verify(certificates.map { try $0.toDERBytes() })
+                        promise.succeed(.certificateVerified)
+                    } catch {
+                        promise.fail(error)
+                    }
+                }
+            }
+        }
+        let verify: NIOSSLCustomVerificationCallback = { [weak self] certificates, promise in
+            promise.futureResult.assumeIsolated().whenComplete { self?.verdict = $0 }
+            start(certificates, promise)
         }
         return try NIOSSLClientHandler(context: context, serverHostname: name, customVerificationCallback: verify)
     }
@@ -86,7 +101,9 @@ final class NIOTLSHandshake {
                 isExpired: $0.notValidAfter < Date())
         }
         if reason.contains("handshake failure") || reason == "decode error" || reason == "unsupported algorithm" {
-            reason += "; for the server's key, \(ConnectionFailure.supportedKeys)"
+            reason +=
+                "; the SwiftNIO transport lacks cipher suites such as those with DHE or CBC_SHA384, so allow one with "
+                + "ECDHE and GCM; for the server's key, \(ConnectionFailure.supportedKeys)"
         }
         return .tls(reason: reason, alert: Self.alert(in: reason), certificate: certificate, settings)
     }

@@ -4,11 +4,20 @@ import X509
 
 extension TLSConfiguration {
     /// Sets the client's certificate and key, and returns the certificate if it can be decoded.
+    ///
+    /// - Parameter authorities: Returns the certificates among which to look for missing issuers.
     mutating func present(
-        _ file: CertificateFile, keyFile: CertificateFile, password: String, completingChainFrom store: TrustStore?
+        _ file: CertificateFile, keyFile: CertificateFile, password: String, openSSL: OpenSSLVerifier?,
+        authorities: () -> TrustStore?
     ) throws(ConnectionFailure) -> Certificate? {
         var chain = try file.certificates(password: password)
-        privateKey = .privateKey(try keyFile.privateKey(password: password))
+        do {
+            privateKey = .privateKey(try keyFile.privateKey(password: password))
+        } catch {
+            // swift-nio-ssl cannot safely decrypt a Triple DES store whose password is absent or not ASCII.
+            guard let text = openSSL?.convertPKCS12(keyFile, password: password) else { throw error }
+            privateKey = .privateKey(try keyFile.converted(to: text).privateKey(password: ""))
+        }
         // The certificates of a store have no order.
         if chain.count > 1, PKCS12Store.structure(of: file) != nil, let index = chain.firstIndex(where: matchesKey) {
             chain.insert(chain.remove(at: index), at: 0)
@@ -27,6 +36,7 @@ extension TLSConfiguration {
         }
         // Without a chain in the file, look for the issuers among the authorities, as OpenSSL does.
         var last = chain.count == 1 ? own : nil
+        let store = last == nil ? nil : authorities()
         while let issued = last, !issued.isSelfIssued, chain.count < 16 {
             let issuer = store?[issued.issuer].first {
                 (try? $0.decoded()).map { issued.identifies(issuer: $0) && $0.validityFailure == nil } == true

@@ -7,11 +7,26 @@ typealias OpenSSL = FunctionTable<czk_openssl>
 
 extension OpenSSL {
     private static let cache = Locked<OpenSSL?>(nil)
+    private static let version1Cache = Locked<OpenSSL?>(nil)
 
+    /// Returns OpenSSL 3.
+    ///
     /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
     static func shared() throws(ZooKeeperError) -> OpenSSL {
         try cached(in: cache) { () throws(ZooKeeperError) in try OpenSSL(loading: "libssl.so.3") }
     }
+
+    /// Returns OpenSSL 1.1, which only verifies certificates and decodes files.
+    ///
+    /// - Throws: ``ZooKeeperError/Code/libraryMissing``.
+    static func version1() throws(ZooKeeperError) -> OpenSSL {
+        try cached(in: version1Cache) { () throws(ZooKeeperError) in try OpenSSL(loading: "libssl.so.1.1") }
+    }
+
+    var isVersion1: Bool { self.OSSL_LIB_CTX_new == nil }
+
+    /// The name, version and date, such as `OpenSSL 3.0.15 3 Sep 2024`.
+    var version: String { self.OpenSSL_version(0).map { String(cString: $0) } ?? "OpenSSL" }
 
     init(loading name: String) throws(ZooKeeperError) {
         try self.init(loading: [name], remedy: "TLS needs OpenSSL 3. Install it: apt install libssl3") {
@@ -36,7 +51,10 @@ extension OpenSSL {
         let error = self.ERR_peek_error()
         defer { self.ERR_clear_error() }
         // The layout of an error code is described in `<openssl/err.h>`.
-        let (isSystemError, library, reason) = (error & 0x8000_0000 != 0, (error >> 23) & 0xFF, Int(error & 0x7F_FFFF))
+        let (isSystemError, library, reason) =
+            isVersion1
+            ? (false, error >> 24, Int(error & 0xFFF))
+            : (error & 0x8000_0000 != 0, (error >> 23) & 0xFF, Int(error & 0x7F_FFFF))
         if isSystemError { return Failure(reason: String(cString: strerror(Int32(reason)))) }
         let (sslLibrary, firstAlert): (UInt, Int) = (20, 1000)
         let isAlert = library == sslLibrary && (firstAlert..<firstAlert + 256).contains(reason)
@@ -64,7 +82,7 @@ extension OpenSSL {
     }
 
     /// Returns the elements of a stack, without taking ownership of them.
-    func certificates(in stack: UnsafeRawPointer?) -> [OpaquePointer] {
+    func elements(of stack: UnsafeRawPointer?) -> [OpaquePointer] {
         (0..<Swift.max(0, self.OPENSSL_sk_num(stack))).compactMap { self.OPENSSL_sk_value(stack, $0) }
     }
 }

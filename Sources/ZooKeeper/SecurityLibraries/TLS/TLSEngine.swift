@@ -8,7 +8,7 @@ final class TLSEngine {
     let connection: OpaquePointer
     let settings: TLS
     /// The name or address that the server's certificate must be valid for.
-    let host: String
+    let host: TLSHostName
     /// The buffers for ciphertext, which `connection` owns.
     private let incoming: OpaquePointer?
     private let outgoing: OpaquePointer?
@@ -17,13 +17,12 @@ final class TLSEngine {
     init(_ connector: TLSConnector, host: String) throws(ConnectionFailure) {
         let name = try TLSHostName(host)
         (library, settings, connection) = (connector.library, connector.settings, try connector.makeConnection())
-        self.host = name.text
+        self.host = name
         (incoming, outgoing) = (library.BIO_new(library.BIO_s_mem()), library.BIO_new(library.BIO_s_mem()))
         library.SSL_set_bio(connection, incoming, outgoing)
 
-        let (setServerName, noPartialWildcards): (Int32, UInt32) = (55, 4)
-        library.SSL_set_hostflags(connection, noPartialWildcards)
-        guard !settings.verifiesHostName || library.SSL_set1_host(connection, name.text) == 1,
+        let setServerName: Int32 = 55
+        guard !settings.verifiesHostName || library.require(name, in: library.SSL_get0_param(connection)),
             !name.isServerName || library.SSL_ctrl(connection, setServerName, 0, name.text) == 1
         else {
             library.ERR_clear_error()
@@ -40,7 +39,18 @@ final class TLSEngine {
     func takeCiphertext() -> [UInt8] { library.drain(outgoing) }
 
     /// Continues the handshake, and returns whether it is complete.
-    func advanceHandshake() throws(ConnectionFailure) -> Bool { try perform { library.SSL_connect(connection) } > 0 }
+    func advanceHandshake() throws(ConnectionFailure) -> Bool {
+        let isComplete = try perform { library.SSL_connect(connection) } > 0
+        guard settings.verifiesHostName else { return isComplete }
+        do {
+            try library.checkConstraints(of: library.SSL_get0_verified_chain(connection), on: host)
+        } catch {
+            // OpenSSL has already prepared its response, which can include the client's certificate.
+            _ = takeCiphertext()
+            throw error
+        }
+        return isComplete
+    }
 
     func encrypt(_ plaintext: [UInt8]) throws(ConnectionFailure) {
         // A write to a memory buffer cannot be partial, because renegotiation is disabled.

@@ -10,7 +10,14 @@ import Locking
 ///
 /// `@unchecked Sendable`: nothing changes after initialization, and OpenSSL lets threads share a context.
 final class TrustContext: @unchecked Sendable {
-    /// Everything that a context is made from.
+    enum Authorities {
+        /// An authority file, in which every certificate is trusted.
+        case listed(CertificateFile, password: String)
+        /// The system's trust store. `directories` replaces OpenSSL's own, unless it is `nil`.
+        case system(CertificateFile?, directories: [String]?)
+    }
+
+    /// Everything that a shared context is made from.
     private struct Source: Equatable {
         /// `nil` if the system has only a directory of authorities.
         var file: CertificateFile?
@@ -51,7 +58,8 @@ final class TrustContext: @unchecked Sendable {
         return try slot.current.withLock { current throws(ConnectionFailure) in
             if let current, current.source == source { return current.context }
             let context = try TrustContext(
-                source.file, isSystem: file == nil, password: slot.password, library: library)
+                file.map { .listed($0, password: slot.password) } ?? .system(source.file, directories: nil),
+                library: library)
             current = (source, context)
             return context
         }
@@ -71,8 +79,7 @@ final class TrustContext: @unchecked Sendable {
         return Source(file: try? CertificateFile(file, role: "system's trust store"), directoryTimes: times)
     }
 
-    private init(_ file: CertificateFile?, isSystem: Bool, password: String, library: OpenSSL) throws(ConnectionFailure)
-    {
+    init(_ authorities: Authorities, library: OpenSSL) throws(ConnectionFailure) {
         library.ERR_clear_error()
         guard let pointer = library.SSL_CTX_new(library.TLS_client_method()) else {
             throw .tls("cannot initialize OpenSSL (\(library.takeFailure().reason)): check its configuration file")
@@ -87,24 +94,29 @@ final class TrustContext: @unchecked Sendable {
         let (noRenegotiation, verifyPeer): (UInt64, Int32) = (1 << 30, 1)
         _ = library.SSL_CTX_set_options(pointer, noRenegotiation)
         library.SSL_CTX_set_verify(pointer, verifyPeer, nil)
-        if let file, !isSystem {
+        switch authorities {
+        case .listed(let file, let password):
             try add(file, password: password)
             trustEveryCertificate()
-            return
-        }
-        // As in OpenSSL, the directories still apply if the system's file is missing or damaged.
-        if let file { try? add(file, password: "") }
-        guard library.SSL_CTX_set_default_verify_dir(pointer) == 1,
-            library.SSL_CTX_set_default_verify_store(pointer) == 1
-        else {
-            throw .tls(
-                "cannot load the system's trust store (\(library.takeFailure().reason)): specify an authority file")
+        case .system(let file, let directories):
+            // As in OpenSSL, the directories still apply if the system's file is missing or damaged.
+            if let file { try? add(file, password: "") }
+            let results =
+                directories?.map { library.SSL_CTX_load_verify_locations(pointer, nil, $0) }
+                ?? [
+                    library.SSL_CTX_set_default_verify_dir(pointer),
+                    library.SSL_CTX_set_default_verify_store?(pointer) ?? 1,
+                ]
+            guard results.allSatisfy({ $0 == 1 }) else {
+                throw .tls(
+                    "cannot load the system's trust store (\(library.takeFailure().reason)): specify an authority file")
+            }
         }
     }
 
     deinit { library.SSL_CTX_free(pointer) }
 
-    private var store: UnsafeMutableRawPointer? { library.SSL_CTX_get_cert_store(pointer) }
+    var store: UnsafeMutableRawPointer? { library.SSL_CTX_get_cert_store(pointer) }
 
     private func add(_ file: CertificateFile, password: String) throws(ConnectionFailure) {
         let bundle = try CertificateBundle(file, contents: .certificates, password: password, library: library)
@@ -119,16 +131,15 @@ final class TrustContext: @unchecked Sendable {
         // On the store, this flag would also shorten the chain that OpenSSL builds for the client's own certificate.
         let allowPartialChain: UInt = 0x8_0000
         _ = library.X509_VERIFY_PARAM_set_flags(library.SSL_CTX_get0_param(pointer), allowPartialChain)
-        // Without key identifiers, OpenSSL would try only the first of several authorities that have the same subject.
-        library.X509_STORE_set_check_issued(store) { _, certificate, issuer in
-            guard let library = try? OpenSSL.shared() else { return 0 }
-            // An entry in the error queue would make the handshake fail later.
-            _ = library.ERR_set_mark()
-            defer { _ = library.ERR_pop_to_mark() }
-            let isIssuer =
-                library.X509_check_issued(issuer, certificate) == 0
-                && library.X509_verify(certificate, library.X509_get0_pubkey(issuer)) == 1
-            return isIssuer ? 1 : 0
+        // A C function cannot capture the library.
+        if library.isVersion1 {
+            library.X509_STORE_set_check_issued(store) {
+                (try? OpenSSL.version1())?.mayLink($1, to: $2, in: $0) == true ? 1 : 0
+            }
+        } else {
+            library.X509_STORE_set_check_issued(store) {
+                (try? OpenSSL.shared())?.mayLink($1, to: $2, in: $0) == true ? 1 : 0
+            }
         }
     }
 }

@@ -28,7 +28,19 @@ extension TrustCase {
         TrustCase(.stricter("SHA-256"), "with=-sha224 leaf server issuer"),
         TrustCase(.stricter("the key of 'CN=issuer'"), "curve issuer brainpoolP256r1; reissue"),
         TrustCase(.stricter("the key of 'CN=root'"), "key root ed448; reissue"),
-        TrustCase(.stricter("the server's key"), "key server rsa-pss; reissue"),
+        TrustCase(.unsupported("the server's key"), "key server rsa-pss; reissue"),
+        TrustCase(.accepted, "label 300c06082a8648ce3d0403020500 -sha256"),
+        TrustCase(.accepted, "label 300c06082a8648ce3d0403030500 -sha384"),
+        TrustCase(.rejected("unknown authority"), "label 300c06082a8648ce3d0403030500 -sha256"),
+        TrustCase(.rejected("signature"), "rsa issuer; reissue; label 300d06092a864886f70d01010e0500 -sha256"),
+        TrustCase(.accepted, "rsa issuer; reissue; label $(pss 03 03 40) -sha512 $pss:digest"),
+        TrustCase(.rejected("signature"), "rsa issuer; reissue; label $(pss 03 03 40) -sha256 $pss:digest"),
+        TrustCase(.rejected("signature"), "rsa issuer; reissue; label $(pss 01 03 20) -sha256 $pss:digest"),
+        TrustCase(.rejected("signature"), "rsa issuer; reissue; label $(pss 01 01 30) -sha256 $pss:digest"),
+        TrustCase(.rejected("signature"), "rsa issuer; reissue; label $(pss 01 01 20) -sha256"),
+        TrustCase(.accepted, "", server: ["-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-SHA256"]),
+        TrustCase(.accepted, "rsa server; reissue", server: ["-tls1_2", "-cipher", "ECDHE-RSA-AES128-SHA256"]),
+        TrustCase(.unsupported("CBC_SHA384"), "", server: ["-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-SHA384"]),
         TrustCase(.rejected("named curves"), "curve server prime256v1 '-param_enc explicit'; reissue"),
     ]
 
@@ -58,6 +70,16 @@ extension TrustCase {
         TrustCase(.rejected("expired"), "expire root root"),
         TrustCase(.accepted, "expire issuer root old; cat old.pem issuer.pem >chain"),
         TrustCase(.accepted, "expire root root old; cat old.pem root.pem >trusted"),
+        TrustCase(.accepted, "expire issuer root old; cat old.pem root.pem >trusted"),
+        TrustCase(.rejected("expired"), "expire issuer root; cat issuer.pem root.pem >trusted"),
+        TrustCase(.rejected("expired"), "expire issuer root old; cp old.pem trusted"),
+        TrustCase(
+            .rejected("not trusted for servers"),
+            "expire issuer root old; openssl x509 -in old.pem -addreject serverAuth | cat root.pem - >trusted"),
+        TrustCase(
+            .stricter("unknown authority"),
+            "rsa root; ca root -; subject=/CN=root leaf server root authorityKeyIdentifier=none"),
+        TrustCase(.rejected("unknown authority"), "subject=$(printf '/OU=%060d' $(seq 200)) leaf server -"),
         TrustCase(.accepted, "ca issuer-old root; cat issuer-old.pem issuer.pem >chain"),
         TrustCase(.accepted, "mask=default ca root -"),
         TrustCase(.accepted, "subject=/CN=ROOT ca root -"),
@@ -77,7 +99,7 @@ extension TrustCase {
 
     /// Basic constraints, usages and policies.
     static let extensions: [TrustCase] = [
-        TrustCase(.stricter("digitalSignature"), "rsa server; leaf server issuer keyUsage=keyEncipherment"),
+        TrustCase(.unsupported("digitalSignature"), "rsa server; leaf server issuer keyUsage=keyEncipherment"),
         TrustCase(.stricter("encoding"), "leaf server issuer 2.25.329800735698586629295641978511506172918=ASN1:NULL"),
         TrustCase(.rejected("not marked as a CA"), "sign issuer root basicConstraints=CA:FALSE"),
         TrustCase(.rejected("not marked as a CA"), "leaf issuer root"),
@@ -128,7 +150,7 @@ extension TrustCase {
         TrustCase(.accepted, "subject=/CN=zk.shop.test leaf server issuer", host: "zk.shop.test"),
         TrustCase(.rejected("host name"), "subject=/CN=zk.shop.test named DNS:other.test", host: "zk.shop.test"),
         TrustCase(.accepted, "constrain 'permitted;IP:127.0.0.0/255.0.0.0'"),
-        TrustCase(.rejected("permitted subtree"), "constrain 'permitted;IP:192.0.2.0/255.255.255.0'"),
+        TrustCase(.rejected("name constraints"), "constrain 'permitted;IP:192.0.2.0/255.255.255.0'"),
         TrustCase(.rejected("name constraints"), "ca root - 'nameConstraints=excluded;IP:127.0.0.0/255.0.0.0'"),
         TrustCase(.accepted, "constrain 'permitted;DNS:.shop.test'; named DNS:zk.shop.test", host: "zk.shop.test"),
         TrustCase(
@@ -151,5 +173,52 @@ extension TrustCase {
             .rejected("name constraints"), "constrain 'permitted;email:shop.test,excluded;IP:127.0.0.0/255.0.0.0'"),
         TrustCase(.accepted, "constrain 'permitted;dirName:shop'; subject=/O=Shop/CN=zk leaf server issuer"),
         TrustCase(.rejected("name constraints"), "constrain 'permitted;dirName:shop'"),
+    ]
+
+    /// Names that could escape a constraint.
+    static let constraints: [TrustCase] = [
+        TrustCase(.accepted, "constrain 'permitted;DNS:zk1'; subject=/CN=zk1 leaf server issuer", host: "ZK1."),
+        TrustCase(
+            .rejected("name constraints of 'CN=issuer'"),
+            "constrain 'permitted;DNS:bank.test'; subject=/CN=zk1 leaf server issuer", host: "zk1"),
+        TrustCase(
+            .rejected("name constraints of 'CN=root'"),
+            "ca root - 'nameConstraints=excluded;DNS:zk1'; subject=/CN=zk1 leaf server issuer", host: "zk1"),
+        TrustCase(
+            .rejected("name constraints of 'CN=issuer'"),
+            "constrain 'permitted;DNS:bank.test'; subject=/CN=zk1 leaf server issuer; cp issuer.pem trusted",
+            host: "zk1", server: ["-tls1_2"]),
+        TrustCase(
+            .rejected("name constraints of 'CN=issuer'"),
+            "constrain 'excluded;DNS:zk.shop.test'; named 'DNS:*.shop.test'", host: "zk.shop.test"),
+        TrustCase(.accepted, "constrain 'excluded;DNS:zk.shop.test'; named 'DNS:*.shop.test'", host: "zk2.shop.test"),
+        TrustCase(
+            .accepted, "constrain 'permitted;DNS:shop.test'; named DNS:zk.shop.test", host: "localhost",
+            verifiesHostName: false),
+        TrustCase(.rejected("name constraints"), "constrain 'excluded;DNS:test'; named 'IP:127.0.0.1,DNS:*.test'"),
+        TrustCase(.rejected("name constraints"), "constrain 'excluded;IP:127.0.0.1/255.0.0.255'"),
+        TrustCase(.accepted, "constrain 'permitted;URI:shop.test'; named IP:127.0.0.1,URI:spiffe://shop.test/zk"),
+        TrustCase(.accepted, "constrain 'permitted;URI:.shop.test'; named IP:127.0.0.1,URI:https://a.shop.test:1/"),
+        TrustCase(
+            .rejected("name constraints"),
+            "constrain 'permitted;URI:shop.test'; named IP:127.0.0.1,URI:spiffe://prod.shop.test/zk"),
+        TrustCase(
+            .stricter("name constraints"),
+            "constrain 'excluded;URI:shop.test'; named IP:127.0.0.1,URI:spiffe://prod.shop.test/zk"),
+        TrustCase(.rejected("name constraints"), "constrain 'excluded;URI:shop.test'; named IP:127.0.0.1,URI:urn:zk"),
+        TrustCase(
+            .rejected("name constraints"),
+            "constrain 'permitted;email:ops@shop.test'; named IP:127.0.0.1,email:OPS@shop.test"),
+        TrustCase(
+            .rejected("name constraints"),
+            "constrain 'excluded;email:@shop.test'; named IP:127.0.0.1,email:ops@shop.test"),
+        TrustCase(.rejected("name constraints"), "constrain 'excluded;email:shop.test'; named IP:127.0.0.1,email:ops"),
+        TrustCase(
+            .stricter("name constraints"),
+            "constrain 'permitted;DNS:shop.test'; subject=/CN=ops@shop.test leaf server issuer"),
+        TrustCase(.stricter("permitted subtree"), "constrain 'permitted;DNS:zk'; named 'IP:127.0.0.1,DNS:*.zk'"),
+        TrustCase(
+            .rejected("name constraints"),
+            "constrain 'permitted;DNS:shop.test'; named IP:127.0.0.1,DNS:$(printf 'a%060d.' $(seq 200))test"),
     ]
 }

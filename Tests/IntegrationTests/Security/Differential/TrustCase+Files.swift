@@ -42,18 +42,30 @@ extension TrustCase {
         TrustCase(
             .accepted, "convert pkcs8 -topk8 -v2 aes128 -v2prf hmacWithSHA512 -outform DER", password: "pässword"),
         TrustCase(.accepted, "convert pkcs8 -topk8 -v2 des3"),
-        TrustCase(.stricter("unsupported cipher"), "convert pkcs8 -topk8 -v2 camellia256"),
-        TrustCase(.stricter("ASCII password"), "convert ec -aes256", password: "pässword"),
+        TrustCase(.unsupported("unsupported cipher"), "convert pkcs8 -topk8 -v2 camellia256"),
+        TrustCase(.unsupported("ASCII password"), "convert ec -aes256", password: "pässword"),
         TrustCase(.accepted, "leaf client issuer; bundle -certfile issuer.pem -macalg sha512", password: "pässword"),
         TrustCase(.accepted, "bundle -keypbe NONE -certpbe NONE"),
         TrustCase(.accepted, "bundle -legacy"),
         TrustCase(.accepted, "bundle -legacy", password: ""),
-        TrustCase(.accepted, "bundle -legacy", password: "pässword"),
+        TrustCase(.stricter("ASCII password"), "bundle -legacy", password: "pässword"),
         TrustCase(
             .rejected("does not match"), "store -nocerts -inkey client.key -legacy -out key; cp root.pem identity"),
         TrustCase(.rejected("no certificate"), "bundle; head -c 500 identity >cut; mv cut identity"),
         TrustCase(.rejected("named curves"), "curve client prime256v1 '-param_enc explicit'; leaf client root; bundle"),
     ]
+
+    /// Stores without a password, which `openssl` cannot write. GnuTLS also lets their key and certificate differ.
+    static let gnuTLSStores: [TrustCase] = zip(
+        ["client", "server"], [Outcome.stricter("ASCII password"), .rejected("ASCII password")]
+    ).map { key, outcome in
+        TrustCase(
+            outcome,
+            """
+            certtool --to-p12 --load-certificate client.pem --load-privkey \(key).key --p12-name client --null-password \\
+                --pkcs-cipher 3des-pkcs12 --outder --outfile identity
+            """, password: "")
+    }
 
     /// Cases in which `trusted` and the directory `hashed` are the system's trust store.
     static let systemStores: [TrustCase] = [

@@ -6,10 +6,12 @@
 struct TrustCase: Sendable {
     enum Outcome {
         case accepted
-        /// Both transports fail, and SwiftNIO's error contains this text.
+        /// Every client fails, and the error of the one without OpenSSL contains this text.
         case rejected(String)
-        /// Only SwiftNIO fails. Platforms.md must list the difference.
+        /// Only the client without OpenSSL fails. Platforms.md must list the difference.
         case stricter(String)
+        /// The SwiftNIO transport cannot perform this handshake or read this key. Platforms.md must list the difference.
+        case unsupported(String)
     }
 
     /// `ca NAME ISSUER [EXTENSIONS]` and `leaf NAME ISSUER [EXTENSIONS]` write a certificate, and keep an existing key.
@@ -39,18 +41,40 @@ struct TrustCase: Sendable {
         bundle() { store -in client.pem -inkey client.key -out identity "$@"; }
         convert() { cp client.pem identity; openssl "$@" -in client.key -passout "pass:$password" -out key; }
         pss='-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen'
+        \(relabelling)
         """
+
+    /// `label ALGORITHM [OPTIONS]` makes the server's certificate declare an algorithm, which is given in hexadecimal, and
+    /// signs it with these options of `openssl dgst`. `pss HASH MASK SALT` returns such an algorithm.
+    private static let relabelling = #"""
+        der='sub der { $n = length $_[1]; $_[0] . ($n < 128 ? chr $n : $n < 256 ? "\x81" . chr $n : pack "Cn", 130, $n) . $_[1] }'
+        label() {
+            export algorithm=$1; shift
+            openssl asn1parse -in server.pem -strparse 4 -noout -out signed
+            perl -0777 -i -pe "$der"'s/^.(\x81.|\x82..)//s; /\x30(.)\x06.\x2a\x86\x48/s;
+                substr($_, $-[0], 2 + ord $1) = pack "H*", $ENV{algorithm}; $_ = der "\x30", $_' signed
+            openssl dgst "$@" -sign issuer.key -out signature signed
+            perl -0777 -e "$der"'print der "\x30", <> . pack("H*", $ENV{algorithm}) . der "\x03", "\0" . <>' \
+                signed signature | openssl x509 -inform DER -out server.pem
+        }
+        pss() {
+            rsa=06092a864886f70d0101 sha=300d06096086480165030402
+            echo 3041${rsa}0a3034a00f$sha${1}0500a11c301a${rsa}08$sha${2}0500a2030201$3
+        }
+        """#
 
     var outcome: Outcome
     var script: String
     var host: String
+    var verifiesHostName: Bool
     var password: String
     var serverOptions: [String]
 
     init(
-        _ outcome: Outcome, _ script: String, host: String = "127.0.0.1", password: String = "secret",
-        server: [String] = []
+        _ outcome: Outcome, _ script: String, host: String = "127.0.0.1", verifiesHostName: Bool = true,
+        password: String = "secret", server: [String] = []
     ) {
         (self.outcome, self.script, self.host, self.password, serverOptions) = (outcome, script, host, password, server)
+        self.verifiesHostName = verifiesHostName
     }
 }

@@ -5,14 +5,38 @@ import Testing
 
 @testable import ZooKeeper
 
-/// Compares the SwiftNIO transport's decisions with those of OpenSSL, which the C transport uses.
+/// Compares the C transport's decisions with those of the SwiftNIO transport, with and without OpenSSL.
+///
+/// To include OpenSSL 1.1, add a directory that contains `libssl.so.1.1` to `LD_LIBRARY_PATH`.
 @Suite(.startsIdleServers) struct TrustDifferentialTests {
     @Test func algorithmsGiveTheSameResult() async throws { try await Self.compare(TrustCase.algorithms) }
     @Test func pathsGiveTheSameResult() async throws { try await Self.compare(TrustCase.paths) }
     @Test func extensionsGiveTheSameResult() async throws { try await Self.compare(TrustCase.extensions) }
     @Test func namesGiveTheSameResult() async throws { try await Self.compare(TrustCase.names) }
+    @Test func constraintsGiveTheSameResult() async throws { try await Self.compare(TrustCase.constraints) }
     @Test func authorityFilesGiveTheSameResult() async throws { try await Self.compare(TrustCase.authorityFiles) }
     @Test func clientFilesGiveTheSameResult() async throws { try await Self.compare(TrustCase.clientFiles) }
+
+    @Test(
+        .enabled(if: access("/usr/bin/certtool", X_OK) == 0, "certtool is not installed: run zk-config/setup --interop")
+    )
+    func storesWithoutAPasswordGiveTheSameResult() async throws { try await Self.compare(TrustCase.gnuTLSStores) }
+
+    @Test func authorityStoreWithRC2NeedsNoLegacyProvider() async {
+        await #expect(processExitsWith: .success) {
+            let script =
+                "issue zk - 9 $local; openssl pkcs12 -export -legacy -nokeys -in zk.pem -passout pass: -out store"
+            try await CertificateFiles.with(script) { files in
+                try await files.listening("zk", []) { port in
+                    setenv("OPENSSL_MODULES", files.directory, 1)
+                    let tls = TLS(authorityFile: files["store"])
+                    #expect(await CertificateFiles.connect(to: port, tls, as: .cTransport)?.contains("AES") == true)
+                    let openSSL = OpenSSLVerifier(library: try .shared())
+                    #expect(await CertificateFiles.connect(to: port, tls, as: .nio(openSSL)) == nil)
+                }
+            }
+        }
+    }
 
     /// This changes the environment, and so runs in its own process.
     @Test func systemStoresGiveTheSameResult() async {
@@ -38,8 +62,9 @@ import Testing
 
     private static func compare(_ item: TrustCase, _ files: CertificateFiles, _ usesSystemStore: Bool) async throws {
         var tls = TLS()
+        tls.verifiesHostName = item.verifiesHostName
         var options =
-            item.serverOptions + ["-cert_chain", files["chain"], "-cipher", "DEFAULT@SECLEVEL=0", "-no-CAfile"]
+            ["-cert_chain", files["chain"], "-cipher", "DEFAULT@SECLEVEL=0", "-no-CAfile"] + item.serverOptions
         if usesSystemStore {
             setenv("SSL_CERT_FILE", files["trusted"], 1)
             setenv("SSL_CERT_DIR", "\(files.directory):\(files["hashed"])", 1)
@@ -52,17 +77,26 @@ import Testing
             options += ["-Verify", "3", "-verify_return_error", "-CAfile", files["root.pem"]]
         }
         try await files.listening("server", options) { port in
-            let openSSL = await CertificateFiles.connect(to: port, tls, host: item.host, overNIO: false)
-            let nio = await CertificateFiles.connect(to: port, tls, host: item.host, overNIO: true)
+            func connect(_ client: CertificateFiles.Client) async -> String? {
+                let failure = await CertificateFiles.connect(to: port, tls, host: item.host, as: client)
+                #expect((failure ?? "").replacing(files.directory, with: "").count < 600, "\(item.script)")
+                return failure
+            }
+            let (reference, swift) = (await connect(.cTransport), await connect(.nio(nil)))
             let isExpected =
                 switch item.outcome {
-                case .accepted: openSSL == nil && nio == nil
-                case .rejected(let cause): openSSL != nil && nio?.contains(cause) == true
-                case .stricter(let cause): openSSL == nil && nio?.contains(cause) == true
+                case .accepted: reference == nil && swift == nil
+                case .rejected(let cause): reference != nil && swift?.contains(cause) == true
+                case .stricter(let cause), .unsupported(let cause): reference == nil && swift?.contains(cause) == true
                 }
-            #expect(
-                isExpected,
-                "\(item.script): expected \(item.outcome); C: \(openSSL ?? "accepted"); NIO: \(nio ?? "accepted")")
+            let results = "\(item.script): expected \(item.outcome); C: \(reference ?? "accepted")"
+            #expect(isExpected, "\(results); without OpenSSL: \(swift ?? "accepted")")
+            for library in [try OpenSSL.shared()] + [try? OpenSSL.version1()].compactMap(\.self) {
+                let nio = await connect(.nio(OpenSSLVerifier(library: library)))
+                let isSame =
+                    if case .unsupported = item.outcome { nio == swift } else { (nio == nil) == (reference == nil) }
+                #expect(isSame, "\(results); with \(library.version): \(nio ?? "accepted")")
+            }
         }
     }
 }

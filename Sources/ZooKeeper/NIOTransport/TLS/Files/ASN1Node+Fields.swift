@@ -29,10 +29,6 @@ extension ASN1Node {
     var kind: ASN1ObjectIdentifier? { self[0].flatMap { try? ASN1ObjectIdentifier(derEncoded: $0) } }
 }
 
-extension ASN1ObjectIdentifier {
-    static let rsaPSS: Self = "1.2.840.113549.1.1.10"
-}
-
 /// Builds the encoding of a structure from those of its fields.
 extension [UInt8] {
     static func der(_ value: some DERSerializable) throws -> Self {

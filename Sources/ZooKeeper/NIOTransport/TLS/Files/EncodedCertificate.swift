@@ -33,16 +33,18 @@ struct EncodedCertificate: Sendable {
     var bytes: [UInt8] { Array(node.encodedBytes) }
 
     /// swift-certificates cannot decode a certificate whose signature algorithm it lacks, even if it is a root, whose
-    /// signature does not matter. Such a signature is labelled as RSA with SHA-256, as which it is not valid.
+    /// signature does not matter. Such a signature is labelled as RSA with SHA-256, so check ``declaredAlgorithm`` before
+    /// you verify it. ECDSA keeps its label, without the NULL parameter that Java 8 and 11 add.
     func decoded() throws(ConnectionFailure) -> Certificate {
         guard node[1]?.encodedBytes == Self.fields(of: node).dropFirst().first?.encodedBytes else {
             throw .invalidServerCertificate("'\(subject.text)' specifies two different signature algorithms")
         }
         if let certificate = try? Certificate(derEncoded: node) { return certificate }
         do {
+            let ecdsa: [ASN1ObjectIdentifier] = (2...4).map { [1, 2, 840, 10045, 4, 3, $0] }
+            let label = ecdsa.first { $0 == node[1]?.kind } ?? .AlgorithmIdentifier.sha256WithRSAEncryption
             var fields = node.children.map { Array($0.encodedBytes) }
-            let algorithm = ASN1ObjectIdentifier.AlgorithmIdentifier.sha256WithRSAEncryption
-            fields[1] = try .der(fields: [.der(algorithm), .der(ASN1Null())])
+            fields[1] = try .der(fields: [.der(label)])
             return try Certificate(derEncoded: .der(fields: fields))
         } catch CryptoKitError.incorrectParameterSize where hasRSAKey {
             throw .weakRSAKey
@@ -60,30 +62,36 @@ struct EncodedCertificate: Sendable {
 
 extension Certificate {
     /// The signature algorithm that the issuer has specified.
-    var declaredAlgorithm: ASN1ObjectIdentifier? {
-        (try? DER.parse(tbsCertificateBytes))?.children.first { $0.identifier == .sequence }?.kind
+    var declaredAlgorithm: ASN1Node? {
+        (try? DER.parse(tbsCertificateBytes))?.children.first { $0.identifier == .sequence }
+    }
+
+    /// Whether ``EncodedCertificate/decoded()`` has replaced the signature algorithm with another one.
+    var isRelabelled: Bool {
+        signatureAlgorithm == .sha256WithRSAEncryption
+            && declaredAlgorithm?.kind != .AlgorithmIdentifier.sha256WithRSAEncryption
     }
 
     /// Whether the signature uses MD5 or SHA-1.
     var hasWeakSignature: Bool {
         signatureAlgorithm == .sha1WithRSAEncryption
-            || ["1.2.840.113549.1.1.4", "1.2.840.10045.4.1"].contains(declaredAlgorithm)
+            || ["1.2.840.113549.1.1.4", "1.2.840.10045.4.1"].contains(declaredAlgorithm?.kind)
     }
 
     var isSelfIssued: Bool { subject.comparisonKey == issuer.comparisonKey }
 }
 
 extension X509.DistinguishedName {
-    var text: String { description.sanitized }
+    var text: String { description.abbreviated(to: ConnectionFailure.maximumNameLength) }
 
-    /// The components without their string types, case and extra spaces, which RFC 5280 ignores.
-    var comparisonKey: [Set<String>] {
+    /// The components without their string types, case and extra white space, which RFC 5280 ignores.
+    var comparisonKey: [Set<[UInt8]>] {
         map { component in
             Set(
                 component.map { attribute in
-                    let bytes = (attribute.text ?? attribute.value.description).lowercasedASCII
-                    let words = bytes.split(separator: UInt8(ascii: " ")).joined(separator: " ".utf8)
-                    return "\(attribute.type)=" + String(decoding: Array(words), as: UTF8.self)
+                    let bytes = (attribute.text ?? attribute.value.description).utf8.lowercasedASCII
+                    let words = bytes.split { $0 == 0x20 || (9...13).contains($0) }.joined(separator: " ".utf8)
+                    return Array("\(attribute.type)=".utf8) + words
                 })
         }
     }
@@ -105,10 +113,6 @@ extension RelativeDistinguishedName.Attribute {
         }
         return String(decoding: scalars, as: UTF32.self)
     }
-}
-
-extension StringProtocol {
-    var lowercasedASCII: [UInt8] { utf8.map { (65...90).contains($0) ? $0 | 0x20 : $0 } }
 }
 
 extension ConnectionFailure {

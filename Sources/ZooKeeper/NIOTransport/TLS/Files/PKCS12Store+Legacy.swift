@@ -24,16 +24,6 @@ extension PKCS12Store {
         }
     }
 
-    /// swift-nio-ssl accepts a `nil` or non-ASCII password only for a whole store. Tools give a key a local ID only if
-    /// they store its certificate too, which swift-nio-ssl finds if it supports the key's type.
-    func legacyKeyWithUnusualPassword() -> NIOSSLPrivateKey? {
-        guard password?.allSatisfy(\.isASCII) != true, !certificates.isEmpty,
-            keyBags.first?[2]?.children.contains(where: { $0.kind == Kind.localKeyID }) == true,
-            certificates.allSatisfy({ (try? EncodedCertificate($0)?.decoded()) != nil })
-        else { return nil }
-        return try? NIOSSLPKCS12Bundle(buffer: file.bytes, passphrase: password?.utf8).privateKey
-    }
-
     private func completeStore(around part: ASN1Node) throws -> [UInt8] {
         func string(_ bytes: [UInt8]) throws -> [UInt8] { try .der(ASN1OctetString(contentBytes: bytes[...])) }
         func container(_ kind: ASN1ObjectIdentifier, _ content: [UInt8]) throws -> [UInt8] {

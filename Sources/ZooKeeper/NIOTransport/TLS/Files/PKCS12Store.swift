@@ -6,7 +6,7 @@ import SwiftASN1
 /// The certificates and keys of a PKCS #12 store; see RFC 7292.
 ///
 /// swift-nio-ssl's reader aborts the process unless a store has a key and a matching certificate, and it needs
-/// permission to lock memory. It is therefore used only for the ciphers that swift-crypto lacks.
+/// permission to lock memory. It therefore reads only stores that this type builds, for ciphers that swift-crypto lacks.
 struct PKCS12Store {
     enum Kind {
         static let data: ASN1ObjectIdentifier = "1.2.840.113549.1.7.1"
@@ -14,7 +14,6 @@ struct PKCS12Store {
         static let encryptedKey: ASN1ObjectIdentifier = "1.2.840.113549.1.12.10.1.2"
         static let certificate: ASN1ObjectIdentifier = "1.2.840.113549.1.12.10.1.3"
         static let x509: ASN1ObjectIdentifier = "1.2.840.113549.1.9.22.1"
-        static let localKeyID: ASN1ObjectIdentifier = "1.2.840.113549.1.9.21"
         static let sha256: ASN1ObjectIdentifier = "2.16.840.1.101.3.4.2.1"
     }
 
@@ -22,7 +21,7 @@ struct PKCS12Store {
     /// Tools encode a missing password in two ways, which are an empty string and `nil` here.
     private(set) var password: String? = ""
     private(set) var certificates: [[UInt8]] = []
-    private(set) var keyBags: [ASN1Node] = []
+    private var keyBags: [ASN1Node] = []
 
     /// Returns the top-level structure, or `nil` if the file has another format.
     static func structure(of file: CertificateFile) -> ASN1Node? {
@@ -73,10 +72,12 @@ struct PKCS12Store {
     /// Returns the first key, as OpenSSL does.
     func privateKey() throws(ConnectionFailure) -> NIOSSLPrivateKey {
         guard let key = keyBags.first?[1, 0] else { throw file.missingKey }
-        if let algorithm = key[0], algorithm.kind != nil, PasswordCipher(algorithm) == nil,
-            let key = legacyKeyWithUnusualPassword()
+        if password?.allSatisfy(\.isASCII) != true, let cipher = key[0], cipher.kind != nil,
+            PasswordCipher(cipher) == nil
         {
-            return key
+            throw file.failure(
+                "without OpenSSL, the SwiftNIO transport needs an ASCII password for this older PKCS #12 store; export "
+                    + "it again with AES")
         }
         return try file.privateKey(der: Array(key.encodedBytes), password: password ?? "")
     }

@@ -10,8 +10,8 @@ import Foundation
 struct SystemAuthorities: Equatable, Sendable {
     private static let standardFiles = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"]
 
-    private let file: CertificateFile?
-    private let directories: [String]
+    let file: CertificateFile?
+    let directories: [String]
     private let modificationDates: [Date?]
 
     /// Reads the file, which can block. Returns `nil` if the operating system verifies chains itself, as macOS does.

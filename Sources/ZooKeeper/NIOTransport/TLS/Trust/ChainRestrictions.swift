@@ -8,7 +8,7 @@ import FoundationEssentials
 import Foundation
 #endif
 
-/// The rules that OpenSSL enforces for the C transport, but swift-certificates does not. They can only reject a chain.
+/// The rules that OpenSSL enforces, but swift-certificates does not or only in part. They can only reject a chain.
 enum ChainRestrictions {
     static let netscapeType: ASN1ObjectIdentifier = "2.16.840.1.113730.1.1"
 
@@ -46,16 +46,10 @@ enum ChainRestrictions {
         }
         guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
         let hosts = own.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
-        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.unsupportedNames)
+        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.allNames)
         let subtrees = constraints.permittedSubtrees + constraints.excludedSubtrees
-        guard names.count * subtrees.count <= 1 << 16 else { return "has too many name constraints" }
-        return names.first { name in
-            // As in OpenSSL, a constrained name whose syntax is unknown is never allowed.
-            if let type = name.otherType { return subtrees.contains { $0.otherType == type } }
-            let permissions = constraints.permittedSubtrees.compactMap(name.isWithin)
-            return !permissions.isEmpty && !permissions.contains(true)
-                || constraints.excludedSubtrees.contains { name.isWithin($0) == true }
-        }.map { "has name constraints that exclude \($0)".sanitized }
+        guard names.count * subtrees.count <= 1 << 17 else { return "has too many name constraints" }
+        return names.first { !$0.satisfies(constraints) }.map { "has name constraints that exclude \($0)" }
     }
 }
 
@@ -70,39 +64,9 @@ extension Certificate {
         return (try? DER.parse(value))?.children.contains { (try? .init(oid: .init(derEncoded: $0))) == usage } == true
     }
 
-    fileprivate var unsupportedNames: [GeneralName] {
+    fileprivate var allNames: [GeneralName] {
         (subject.isEmpty ? [] : [.directoryName(subject)])
-            + subject.values(of: .RDNAttributeType.emailAddress).map(GeneralName.rfc822Name)
-            + (alternativeNames ?? []).filter { !$0.isSupportedByVerifier }
-    }
-}
-
-extension GeneralName {
-    /// Whether swift-certificates can evaluate constraints on this type of name.
-    var isSupportedByVerifier: Bool {
-        switch self {
-        case .directoryName, .rfc822Name, .otherName: false
-        default: true
-        }
-    }
-
-    fileprivate var otherType: ASN1ObjectIdentifier? {
-        if case .otherName(let name) = self { name.typeID } else { nil }
-    }
-
-    /// Returns `nil` if the constraint applies to another type of name; see RFC 5280, section 4.2.1.10.
-    fileprivate func isWithin(_ subtree: GeneralName) -> Bool? {
-        func ends(_ name: String, with base: String, after separator: String) -> Bool {
-            let suffix = base.isEmpty || base.hasPrefix(".") ? base : separator + base
-            return name.lowercasedASCII == base.lowercasedASCII
-                || name.lowercasedASCII.reversed().starts(with: suffix.lowercasedASCII.reversed())
-        }
-        return switch (self, subtree) {
-        case (.dnsName(let name), .dnsName(let base)): ends(name, with: base, after: ".")
-        case (.rfc822Name(let name), .rfc822Name(let base)): ends(name, with: base, after: "@")
-        case (.directoryName(let name), .directoryName(let base)): name.comparisonKey.starts(with: base.comparisonKey)
-        default: nil
-        }
+            + subject.values(of: .RDNAttributeType.emailAddress).map(GeneralName.rfc822Name) + (alternativeNames ?? [])
     }
 }
 #endif

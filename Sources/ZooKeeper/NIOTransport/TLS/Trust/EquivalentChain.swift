@@ -6,17 +6,15 @@ import _CryptoExtras
 
 /// Restates a chain in the subset of X.509 that swift-certificates implements, so that it can validate the chain.
 ///
-/// Private authorities use three features outside that subset: RSA-PSS signatures, issuer names that differ in string
-/// type or case, and constraints on other names than hosts, which ``ChainRestrictions`` enforces instead. Each
-/// certificate is copied with a temporary key, and a copy is signed only if the original's signature is valid.
+/// Private authorities use two features outside that subset: RSA-PSS signatures, and constraints on other names than
+/// hosts, which ``ChainRestrictions`` enforces instead. Each certificate is copied with a temporary key, and a copy is
+/// signed only if the original's signature is valid.
 enum EquivalentChain {
-    /// Returns `nil` if the chain has none of these features, or has an invalid signature.
+    /// Returns `nil` if the chain has neither feature, or has an invalid signature.
     static func make(from chain: [Certificate]) -> [Certificate]? {
         let links = zip(chain, chain.dropFirst())
         guard
-            links.contains(where: {
-                $0.declaredAlgorithm == .rsaPSS || $0.issuer != $1.subject || supportedConstraints(of: $1) != nil
-            }),
+            links.contains(where: { $0.isRelabelled || supportedConstraints(of: $1) != nil }),
             hasValidSignatures(chain)
         else { return nil }
         let keys = chain.map { _ in Certificate.PrivateKey(Curve25519.Signing.PrivateKey()) }
@@ -50,14 +48,27 @@ enum EquivalentChain {
     }
 
     private static func isSigned(_ certificate: Certificate, by issuer: Certificate) -> Bool {
-        guard certificate.declaredAlgorithm == .rsaPSS, let key = _RSA.Signing.PublicKey(issuer.publicKey) else {
+        guard certificate.isRelabelled else {
             return issuer.publicKey.isValidSignature(certificate.signature, for: certificate)
         }
+        // See RFC 4055, section 3.1. The only supported mask uses the same hash, and the only salt is as long as the hash.
+        let (rsaPSS, mgf1): (ASN1ObjectIdentifier, ASN1ObjectIdentifier) = (
+            "1.2.840.113549.1.1.10", "1.2.840.113549.1.1.8"
+        )
+        guard let key = _RSA.Signing.PublicKey(issuer.publicKey), certificate.declaredAlgorithm?.kind == rsaPSS,
+            let fields = certificate.declaredAlgorithm?[1],
+            [[0, 1, 2], [0, 1, 2, 3]].contains(fields.children.map(\.identifier.tagNumber)),
+            fields[1, 0]?.kind == mgf1, fields[1, 0, 1]?.kind == fields[0, 0]?.kind,
+            fields[3] == nil || fields[3, 0]?.integer == 1
+        else { return false }
         let signature = _RSA.Signing.RSASignature(rawRepresentation: certificate.signature.rawRepresentation)
-        func isValid(with hash: (some HashFunction).Type) -> Bool {
-            key.isValidSignature(signature, for: hash.hash(data: certificate.tbsCertificateBytes), padding: .PSS)
+        func isValid<Hash: HashFunction>(with _: Hash.Type, number: UInt) -> Bool {
+            fields[0, 0]?.kind == [2, 16, 840, 1, 101, 3, 4, 2, number]
+                && fields[2, 0]?.integer == Hash.Digest.byteCount
+                && key.isValidSignature(signature, for: Hash.hash(data: certificate.tbsCertificateBytes), padding: .PSS)
         }
-        return isValid(with: SHA256.self) || isValid(with: SHA384.self) || isValid(with: SHA512.self)
+        return isValid(with: SHA256.self, number: 1) || isValid(with: SHA384.self, number: 2)
+            || isValid(with: SHA512.self, number: 3)
     }
 }
 #endif

@@ -2,8 +2,10 @@
 import SwiftASN1
 import X509
 
-/// Decides whether to trust a server. It does so only if swift-certificates validates a chain, and the package's own
-/// ``ChainRestrictions`` do not reject that chain.
+/// Decides whether to trust a server on a system without OpenSSL. It does so only if swift-certificates validates a
+/// chain, and the package's own ``ChainRestrictions`` do not reject that chain.
+///
+/// Do not add features. A change should only make it shorter, or make it reject more of what OpenSSL rejects.
 struct ServerVerifier: Sendable {
     /// Lets these extensions be critical. Like OpenSSL, the client ignores certificate policies and revocation lists.
     private struct KnownExtensions: VerifierPolicy {
@@ -13,6 +15,18 @@ struct ServerVerifier: Sendable {
         var verifyingCriticalExtensions: [ASN1ObjectIdentifier] { Self.all }
 
         func chainMeetsPolicyRequirements(chain: UnverifiedCertificateChain) -> PolicyEvaluationResult { .meetsPolicy }
+    }
+
+    /// Finds issuers whose names differ in string type or case.
+    private struct Issuers: CustomCertificateStore {
+        var certificates: ArraySlice<Certificate>
+
+        subscript(subject: X509.DistinguishedName) -> [Certificate]? {
+            certificates.filter { $0.subject.comparisonKey == subject.comparisonKey }
+        }
+
+        func contains(_ certificate: Certificate) -> Bool { certificates.contains(certificate) }
+        mutating func append(contentsOf others: some Sequence<Certificate>) { certificates += others }
     }
 
     let store: TrustStore
@@ -37,8 +51,10 @@ struct ServerVerifier: Sendable {
             }
             switch await Self.validate(EquivalentChain.make(from: chain) ?? chain) {
             case .validCertificate:
-                guard !settings.verifiesHostName || host.isListed(in: chain[0]) else {
-                    throw .serverCertificateDoesNotList(host.text)
+                guard settings.verifiesHostName else { return }
+                guard host.isListed(in: chain[0]) else { throw .serverCertificateDoesNotList(host.text) }
+                for authority in chain.dropFirst() {
+                    try authority.dnsConstraints.check(host) { authority.subject.text }
                 }
                 return
             case .couldNotValidate(let violations): failure = failure ?? Self.explain(violations.first, chain)
@@ -51,12 +67,13 @@ struct ServerVerifier: Sendable {
     }
 
     private static func validate(_ chain: [Certificate]) async -> CertificateValidationResult {
-        var verifier = Verifier(rootCertificates: CertificateStore(chain.suffix(1))) {
+        var verifier = Verifier(rootCertificates: CertificateStore(custom: Issuers(certificates: chain.suffix(1)))) {
             KnownExtensions()
             // A certificate that is trusted itself has no path to validate, and need not be an authority.
             if chain.count > 1 { RFC5280Policy() }
         }
-        return await verifier.validate(leaf: chain[0], intermediates: CertificateStore(chain.dropFirst().dropLast()))
+        let intermediates = Issuers(certificates: chain.dropFirst().dropLast())
+        return await verifier.validate(leaf: chain[0], intermediates: CertificateStore(custom: intermediates))
     }
 
     private static func explain(_ violation: CertificateValidationResult.PolicyFailure?, _ chain: [Certificate])
@@ -64,9 +81,9 @@ struct ServerVerifier: Sendable {
     {
         if let violation {
             let reason = violation.chain.reduce("\(violation.policyFailureReason)") {
-                $0.replacing("\($1)", with: "'\($1.subject)'")
+                $0.replacing("\($1)", with: "'\($1.subject.text)'")
             }
-            return .invalidServerCertificate(String(reason.prefix(400)).sanitized)
+            return .invalidServerCertificate(reason)
         }
         if let unknown = chain.flatMap(\.extensions).first(where: {
             $0.critical && !KnownExtensions.all.contains($0.oid)
@@ -79,10 +96,7 @@ struct ServerVerifier: Sendable {
     /// Returns `nil` if the algorithms are supported, so that another key must have made a signature.
     private static func explainSignatures(of chain: [Certificate]) -> ConnectionFailure? {
         if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
-        return chain.dropLast().first {
-            $0.signatureAlgorithm == .sha256WithRSAEncryption
-                && $0.declaredAlgorithm != .AlgorithmIdentifier.sha256WithRSAEncryption
-        }.map {
+        return chain.dropLast().first(where: \.isRelabelled).map {
             .unsupported(
                 "the signature of '\($0.subject.text)', or another key has made it; use SHA-256, SHA-384 or SHA-512, and "
                     + "for RSA-PSS a salt as long as the hash")

@@ -20,7 +20,7 @@ extension TLSHostName {
     /// A wildcard stands for exactly one whole label, and must be followed by at least two more.
     static func matches(_ host: String, pattern: String) -> Bool {
         func labels(_ name: String) -> [ArraySlice<UInt8>] {
-            name.lowercasedASCII.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+            name.utf8.lowercasedASCII.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         }
         let (actual, wanted) = (labels(host), labels(pattern))
         guard wanted.count > 2, wanted[0] == [UInt8(ascii: "*")], !host.contains("_") else { return actual == wanted }

@@ -15,7 +15,7 @@ struct TrustStore: Sendable {
 
     private static let maximumChainLength = 16
 
-    private let bySubject: [[Set<String>]: [EncodedCertificate]]
+    private let bySubject: [[Set<[UInt8]>]: [EncodedCertificate]]
     /// Whether a certificate is trusted even if it is not a root. The system's store may only supply intermediates.
     private let trustsIntermediates: Bool
 

@@ -1,0 +1,93 @@
+#if canImport(Glibc)
+internal import CZooKeeperSupport
+
+/// The rules that both transports add to OpenSSL's verification of a server.
+extension OpenSSL {
+    /// Makes a verification require a certificate for `host`, and returns `false` if OpenSSL cannot use that name.
+    func require(_ host: TLSHostName, in parameters: UnsafeMutableRawPointer?) -> Bool {
+        let noPartialWildcards: UInt32 = 4
+        self.X509_VERIFY_PARAM_set_hostflags(parameters, noPartialWildcards)
+        return self.X509_VERIFY_PARAM_set1_ip_asc(parameters, host.text) == 1
+            || self.X509_VERIFY_PARAM_set1_host(parameters, host.text, 0) == 1
+    }
+
+    /// Throws unless every authority in a verified chain may issue a certificate for `host`.
+    func checkConstraints(of chain: UnsafeRawPointer?, on host: TLSHostName) throws(ConnectionFailure) {
+        let nameConstraints: Int32 = 666
+        for authority in elements(of: chain).dropFirst() {
+            // The verification has rejected any certificate whose constraints are damaged or repeated.
+            guard let decoded = self.X509_get_ext_d2i(authority, nameConstraints, nil, nil) else { continue }
+            defer { self.NAME_CONSTRAINTS_free(decoded) }
+            let lists = decoded.load(as: czk_name_constraints.self)
+            try DNSConstraints(permitted: domains(in: lists.permitted), excluded: domains(in: lists.excluded))
+                .check(host) { text(of: self.X509_get_subject_name(authority)) }
+        }
+    }
+
+    private func domains(in subtrees: UnsafeRawPointer?) -> [[UInt8]] {
+        elements(of: subtrees).compactMap { subtree in
+            var type: Int32 = 0
+            let value = self.GENERAL_NAME_get0_value(UnsafeRawPointer(subtree).load(as: czk_subtree.self).name, &type)
+            let dnsName: Int32 = 2
+            guard type == dnsName else { return nil }
+            let length = Int(self.ASN1_STRING_length(value))
+            return Array(UnsafeBufferPointer(start: self.ASN1_STRING_get0_data(value), count: length))
+        }
+    }
+
+    /// Returns whether a verification may continue its chain from `certificate` to `issuer`. OpenSSL tries only one
+    /// issuer, so this rules out those that are bound to fail.
+    func mayLink(_ certificate: OpaquePointer?, to issuer: OpaquePointer?, in verification: UnsafeMutableRawPointer?)
+        -> Bool
+    {
+        func hasSigned(_ issuer: OpaquePointer?) -> Bool {
+            self.X509_check_issued(issuer, certificate) == 0
+                && self.X509_verify(certificate, self.X509_get0_pubkey(issuer)) == 1
+        }
+        func hasExpired(_ issuer: OpaquePointer?) -> Bool {
+            self.X509_cmp_current_time(self.X509_get0_notAfter(issuer)) < 0
+        }
+        // An entry in the error queue would make the handshake fail later.
+        _ = self.ERR_set_mark()
+        defer { _ = self.ERR_pop_to_mark() }
+        // Without key identifiers, only the signature distinguishes authorities that have the same subject.
+        guard hasSigned(issuer) else { return false }
+        guard hasExpired(issuer) else { return true }
+        // An expired certificate in the store must not hide a renewed one that the server sends, unless it is distrusted.
+        let sent = elements(of: self.X509_STORE_CTX_get0_untrusted(verification))
+        let (forServers, rejected): (Int32, Int32) = (3, 2)
+        return sent.contains { $0 == issuer } || self.X509_check_trust(issuer, forServers, 0) == rejected
+            || !sent.contains { !hasExpired($0) && hasSigned($0) }
+    }
+
+    // MARK: Messages
+
+    /// - Parameters:
+    ///   - verdict: One of the `X509_V_ERR` constants in `<openssl/x509_vfy.h>`.
+    ///   - sent: The stack of certificates that the server has sent.
+    func explain(verdict: Int, sent: UnsafeRawPointer?, host: TLSHostName, _ settings: TLS) -> ConnectionFailure {
+        let reason = self.X509_verify_cert_error_string(verdict).map { String(cString: $0) } ?? "error \(verdict)"
+        switch verdict {
+        case 2, 7, 18, 19, 20, 21:
+            return .unknownAuthority(
+                reason, issuer: elements(of: sent).last.map { text(of: self.X509_get_issuer_name($0)) },
+                isChainComplete: [18, 19].contains(verdict), settings)
+        case 9: return .serverCertificateNotValidYet
+        case 10: return .serverCertificateExpired
+        case 62, 64: return .serverCertificateDoesNotList(host.text)
+        case 66, 67: return .serverCertificateHasWeakKey(reason)
+        case 68: return .serverCertificateHasWeakHash
+        default: return .invalidServerCertificate(reason)
+        }
+    }
+
+    /// Formats a subject or an issuer as RFC 2253 describes.
+    func text(of name: UnsafeRawPointer?) -> String {
+        guard let text = self.BIO_new(self.BIO_s_mem()) else { return "" }
+        defer { _ = self.BIO_free(text) }
+        // `XN_FLAG_RFC2253`, without the escaping of non-ASCII characters.
+        _ = self.X509_NAME_print_ex(text, name, 0, 0x111_0313)
+        return String(decoding: drain(text), as: UTF8.self).abbreviated(to: ConnectionFailure.maximumNameLength)
+    }
+}
+#endif
