@@ -103,6 +103,14 @@ struct czk_subtree {
     X(void *, X509_STORE_CTX_get0_chain, (void *))                                                                         \
     X(void *, X509_STORE_CTX_get0_untrusted, (void *))                                                                     \
     X(int, X509_STORE_CTX_get_error, (void *))                                                                             \
+    X(void *, X509_STORE_CTX_get0_store, (void *))                                                                         \
+    X(void *, X509_STORE_get0_objects, (void *))                                                                           \
+    X(struct czk_x509 *, X509_OBJECT_get0_X509, (const void *))                                                            \
+    X(unsigned long, X509_VERIFY_PARAM_get_flags, (void *))                                                                \
+    X(void, OPENSSL_sk_sort, (void *))                                                                                     \
+    X(int, X509_cmp, (struct czk_x509 *, struct czk_x509 *))                                                               \
+    X(const void *, X509_get0_notBefore, (struct czk_x509 *))                                                              \
+    X(uint32_t, X509_get_extension_flags, (struct czk_x509 *))                                                             \
     X(int, X509_verify_cert, (void *))                                                                                     \
     X(int, X509_check_trust, (struct czk_x509 *, int, int))                                                                \
     X(int, X509_cmp_current_time, (const void *))                                                                          \

@@ -19,6 +19,10 @@ extension ConnectionFailure {
         .tls("the server's certificate is not valid (\(reason.abbreviated(to: 300))): replace it")
     }
 
+    static func damagedExtension(in subject: String) -> Self {
+        .invalidServerCertificate("'\(subject)' has a damaged or repeated extension")
+    }
+
     static func serverCertificateDoesNotList(_ host: String) -> Self {
         .tls(
             "the server's certificate is not valid for the host name '\(host)': connect with a name that the certificate "

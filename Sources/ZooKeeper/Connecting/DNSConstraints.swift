@@ -7,14 +7,12 @@ struct DNSConstraints {
     var excluded: [[UInt8]] = []
 
     /// Returns whether `name` is `domain` or lies below it. A domain that starts with a dot contains only names below it.
-    static func domain(_ domain: some Sequence<UInt8>, contains name: some Sequence<UInt8>) -> Bool {
-        func labels(_ text: some Sequence<UInt8>) -> [ArraySlice<UInt8>] {
-            let labels = text.lowercasedASCII.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-            return Array(labels.reversed().drop(while: \.isEmpty))
-        }
-        let (domain, name) = (labels(domain), labels(name))
-        guard domain.last?.isEmpty == true else { return name.starts(with: domain) }
-        return name.count >= domain.count && name.starts(with: domain.dropLast())
+    static func domain(
+        _ domain: some BidirectionalCollection<UInt8>, contains name: some BidirectionalCollection<UInt8>
+    ) -> Bool {
+        let dot = UInt8(ascii: ".")
+        guard domain.first ?? dot == dot || name.dropLast(domain.count).last ?? dot == dot else { return false }
+        return name.reversed().starts(with: domain.reversed()) { $0.lowercasedASCII == $1.lowercasedASCII }
     }
 
     /// - Parameter authority: Returns the subject of the certificate that has these constraints.
@@ -30,6 +28,10 @@ struct DNSConstraints {
     }
 }
 
+extension UInt8 {
+    fileprivate var lowercasedASCII: UInt8 { self >= 65 && self <= 90 ? self | 0x20 : self }
+}
+
 extension Sequence<UInt8> {
-    var lowercasedASCII: [UInt8] { map { (65...90).contains($0) ? $0 | 0x20 : $0 } }
+    var lowercasedASCII: [UInt8] { map(\.lowercasedASCII) }
 }

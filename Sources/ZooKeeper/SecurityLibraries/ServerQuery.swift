@@ -12,6 +12,9 @@ package enum ServerQuery {
         package var text: String { String(decoding: bytes, as: UTF8.self) }
     }
 
+    /// Whether a working OpenSSL 3 is installed, which a query needs for TLS.
+    package static var supportsTLS: Bool { (try? OpenSSL.shared())?.isUsable == true }
+
     /// Sends `request` and reads until the server closes the connection or has sent `limit` bytes. Tries the
     /// host's addresses in the order in which they accept a connection. This call blocks.
     ///

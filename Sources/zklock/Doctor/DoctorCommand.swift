@@ -43,6 +43,7 @@ struct DoctorCommand: AsyncParsableCommand {
         configuration.connectTimeout = .seconds(5)
         var findings = Findings()
         checkLibrary(&findings)
+        checkVerifier(configuration.tls, &findings)
         let check = await checkMembers(tls: configuration.tls, &findings)
         do {
             let client = try await ZooKeeperClient.connect(configuration)
@@ -90,14 +91,14 @@ struct DoctorCommand: AsyncParsableCommand {
         #endif
     }
 
+    private func checkVerifier(_ tls: TLS?, _ findings: inout Findings) {
+        // Other checks report a missing library.
+        guard let tls, let name = try? ZooKeeperClient.TransportKind.select(nil).verifierName(for: tls) else { return }
+        findings.ok("the certificate verifier in use is \(name)")
+    }
+
     private func checkSecurity(_ configuration: ZooKeeperClient.Configuration, _ findings: inout Findings) {
-        if let tls = configuration.tls {
-            findings.ok("the connection uses \(tls)")
-            // Later checks report a missing library.
-            if let name = try? ZooKeeperClient.TransportKind.select(nil).verifierName(for: tls) {
-                findings.ok("the servers' certificates are verified by \(name)")
-            }
-        }
+        if let tls = configuration.tls { findings.ok("the connection uses \(tls)") }
         guard let sasl = configuration.sasl else { return }
         guard configuration.tls == nil else { return findings.ok("the connection uses \(sasl)") }
         findings.warning(

@@ -70,19 +70,14 @@ struct ServerProbe: Sendable {
     private func exchange(_ request: [UInt8], limit: Int, timeout: Duration) throws(ZooKeeperError)
         -> ServerQuery.Response
     {
-        do {
-            return try ServerQuery.send(request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout)
-        } catch {
-            #if NIOTransport
-            // This transport works without OpenSSL 3, but does not report when the certificates expire.
-            if error.code == .libraryMissing, let tls, try ZooKeeperClient.TransportKind.select(nil) == .nio {
-                return ServerQuery.Response(
-                    bytes: try NIOQuery.send(
-                        request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout))
-            }
-            #endif
-            throw error
+        #if NIOTransport
+        // This transport works without OpenSSL 3, but does not report when the certificates expire.
+        if let tls, !ServerQuery.supportsTLS, (try? ZooKeeperClient.TransportKind.select(nil)) == .nio {
+            return ServerQuery.Response(
+                bytes: try NIOQuery.send(request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout))
         }
+        #endif
+        return try ServerQuery.send(request, toHost: host, port: port, tls: tls, limit: limit, timeout: timeout)
     }
 }
 

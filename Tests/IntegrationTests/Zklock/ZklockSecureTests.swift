@@ -79,15 +79,16 @@ import ZooKeeperTestKit
             "\"$ZKLOCK\" doctor \(setup.options)", "the certificate of \(setup.server.connectString) (",
             "hmm  the client certificate (CN=alice) expires on", "in 10 days", "is standalone",
             "ok   the connection uses SASL DIGEST-MD5 as alice", "acquired a new lock",
-            "x509 identity as CN=alice", "sasl identity as alice", "certificates are verified by OpenSSL 3")
+            "x509 identity as CN=alice", "sasl identity as alice")
         try await setup.expect(
             "\(setup.exports) unset ZKLOCK_TLS_CA; \"$ZKLOCK\" doctor", status: 125, "BAD  cannot query",
-            "unknown authority", "--tls-ca")
+            "unknown authority", "--tls-ca", "verifier in use is OpenSSL 3")
         #if NIOTransport
         // The dynamic linker stops searching at a file that is not a library.
         let withoutOpenSSL = "touch libssl.so.3 libssl.so.1.1; LD_LIBRARY_PATH=. ZOOKEEPER_TRANSPORT=nio"
         try await setup.expect(
-            "\(withoutOpenSSL) \"$ZKLOCK\" doctor \(setup.options)", "verified by swift-certificates", "is standalone",
+            "\(withoutOpenSSL) \"$ZKLOCK\" doctor \(setup.options)", "verifier in use is swift-certificates",
+            "is standalone",
             "acquired a new lock")
         #endif
     }

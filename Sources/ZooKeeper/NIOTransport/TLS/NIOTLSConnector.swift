@@ -157,7 +157,7 @@ extension NIOTLSConnector {
     var verifierName: String {
         if let openSSL { return openSSL.version }
         let usesSystem = settings.authorityFile.isEmpty && SystemAuthorities() == nil
-        return usesSystem ? "the operating system" : "swift-certificates"
+        return usesSystem ? "the operating system" : "swift-certificates, because no working OpenSSL was found"
     }
 }
 #endif

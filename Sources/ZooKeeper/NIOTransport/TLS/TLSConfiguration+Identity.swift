@@ -10,14 +10,20 @@ extension TLSConfiguration {
         _ file: CertificateFile, keyFile: CertificateFile, password: String, openSSL: OpenSSLVerifier?,
         authorities: () -> TrustStore?
     ) throws(ConnectionFailure) -> Certificate? {
-        var chain = try file.certificates(password: password)
-        do {
-            privateKey = .privateKey(try keyFile.privateKey(password: password))
-        } catch {
-            // swift-nio-ssl cannot safely decrypt a Triple DES store whose password is absent or not ASCII.
-            guard let text = openSSL?.convertPKCS12(keyFile, password: password) else { throw error }
-            privateKey = .privateKey(try keyFile.converted(to: text).privateKey(password: ""))
+        // swift-nio-ssl cannot safely decrypt every older store, such as one whose password is absent or not ASCII.
+        func decode<Value>(_ file: CertificateFile, _ read: (CertificateFile) throws(ConnectionFailure) -> Value)
+            throws(ConnectionFailure) -> Value
+        {
+            do {
+                return try read(file)
+            } catch {
+                guard let text = openSSL?.convertPKCS12(file, password: password) else { throw error }
+                return try read(file.converted(to: text))
+            }
         }
+        var chain = try decode(file) { file throws(ConnectionFailure) in try file.certificates(password: password) }
+        privateKey = .privateKey(
+            try decode(keyFile) { file throws(ConnectionFailure) in try file.privateKey(password: password) })
         // The certificates of a store have no order.
         if chain.count > 1, PKCS12Store.structure(of: file) != nil, let index = chain.firstIndex(where: matchesKey) {
             chain.insert(chain.remove(at: index), at: 0)

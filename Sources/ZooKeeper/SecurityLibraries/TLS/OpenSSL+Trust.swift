@@ -3,12 +3,17 @@ internal import CZooKeeperSupport
 
 /// The rules that both transports add to OpenSSL's verification of a server.
 extension OpenSSL {
+    /// The flag that makes every certificate in a store a trust anchor.
+    static let allowPartialChain: UInt = 0x8_0000
+
     /// Makes a verification require a certificate for `host`, and returns `false` if OpenSSL cannot use that name.
     func require(_ host: TLSHostName, in parameters: UnsafeMutableRawPointer?) -> Bool {
         let noPartialWildcards: UInt32 = 4
         self.X509_VERIFY_PARAM_set_hostflags(parameters, noPartialWildcards)
-        return self.X509_VERIFY_PARAM_set1_ip_asc(parameters, host.text) == 1
-            || self.X509_VERIFY_PARAM_set1_host(parameters, host.text, 0) == 1
+        // Some versions would take a name such as 10.0.0.1.shop.test for an address.
+        return HostResolver.isNumeric(host.text)
+            ? self.X509_VERIFY_PARAM_set1_ip_asc(parameters, host.text) == 1
+            : self.X509_VERIFY_PARAM_set1_host(parameters, host.text, 0) == 1
     }
 
     /// Throws unless every authority in a verified chain may issue a certificate for `host`.
@@ -40,24 +45,35 @@ extension OpenSSL {
     func mayLink(_ certificate: OpaquePointer?, to issuer: OpaquePointer?, in verification: UnsafeMutableRawPointer?)
         -> Bool
     {
+        // Without key identifiers, only the signature distinguishes authorities that have the same subject.
         func hasSigned(_ issuer: OpaquePointer?) -> Bool {
-            self.X509_check_issued(issuer, certificate) == 0
+            (self.X509_check_issued(issuer, certificate) == 0 || self.X509_cmp(issuer, certificate) == 0)
                 && self.X509_verify(certificate, self.X509_get0_pubkey(issuer)) == 1
         }
-        func hasExpired(_ issuer: OpaquePointer?) -> Bool {
-            self.X509_cmp_current_time(self.X509_get0_notAfter(issuer)) < 0
+        func isCurrent(_ issuer: OpaquePointer?) -> Bool {
+            self.X509_cmp_current_time(self.X509_get0_notBefore(issuer)) < 0
+                && self.X509_cmp_current_time(self.X509_get0_notAfter(issuer)) > 0
         }
         // An entry in the error queue would make the handshake fail later.
         _ = self.ERR_set_mark()
         defer { _ = self.ERR_pop_to_mark() }
-        // Without key identifiers, only the signature distinguishes authorities that have the same subject.
-        guard hasSigned(issuer) else { return false }
-        guard hasExpired(issuer) else { return true }
-        // An expired certificate in the store must not hide a renewed one that the server sends, unless it is distrusted.
+        guard !isInAuthorityFile(certificate, of: verification), hasSigned(issuer) else { return false }
+        if isCurrent(issuer) { return true }
+        // An expired or future copy in the store must not hide a current one from the server, unless it is distrusted.
         let sent = elements(of: self.X509_STORE_CTX_get0_untrusted(verification))
         let (forServers, rejected): (Int32, Int32) = (3, 2)
         return sent.contains { $0 == issuer } || self.X509_check_trust(issuer, forServers, 0) == rejected
-            || !sent.contains { !hasExpired($0) && hasSigned($0) }
+            || !sent.contains { isCurrent($0) && hasSigned($0) }
+    }
+
+    /// A chain ends at such a certificate, but OpenSSL looks for the server's own one only after all of its issuers.
+    private func isInAuthorityFile(_ certificate: OpaquePointer?, of verification: UnsafeMutableRawPointer?) -> Bool {
+        let flags = self.X509_VERIFY_PARAM_get_flags(self.X509_STORE_CTX_get0_param(verification))
+        // OpenSSL may hold the store's lock, so a lookup would deadlock. The store of an authority file never changes.
+        return flags & Self.allowPartialChain != 0
+            && elements(of: self.X509_STORE_get0_objects(self.X509_STORE_CTX_get0_store(verification))).contains {
+                self.X509_cmp(self.X509_OBJECT_get0_X509(UnsafeRawPointer($0)), certificate) == 0
+            }
     }
 
     // MARK: Messages
@@ -65,12 +81,19 @@ extension OpenSSL {
     /// - Parameters:
     ///   - verdict: One of the `X509_V_ERR` constants in `<openssl/x509_vfy.h>`.
     ///   - sent: The stack of certificates that the server has sent.
-    func explain(verdict: Int, sent: UnsafeRawPointer?, host: TLSHostName, _ settings: TLS) -> ConnectionFailure {
+    ///   - chain: The stack that OpenSSL has built from them.
+    func explain(verdict: Int, sent: UnsafeRawPointer?, chain: UnsafeRawPointer?, host: TLSHostName, _ settings: TLS)
+        -> ConnectionFailure
+    {
         let reason = self.X509_verify_cert_error_string(verdict).map { String(cString: $0) } ?? "error \(verdict)"
         switch verdict {
         case 2, 7, 18, 19, 20, 21:
+            let isInvalid: UInt32 = 0x80
+            if let damaged = elements(of: sent).first(where: { self.X509_get_extension_flags($0) & isInvalid != 0 }) {
+                return .damagedExtension(in: text(of: self.X509_get_subject_name(damaged)))
+            }
             return .unknownAuthority(
-                reason, issuer: elements(of: sent).last.map { text(of: self.X509_get_issuer_name($0)) },
+                reason, issuer: elements(of: chain).last.map { text(of: self.X509_get_issuer_name($0)) },
                 isChainComplete: [18, 19].contains(verdict), settings)
         case 9: return .serverCertificateNotValidYet
         case 10: return .serverCertificateExpired

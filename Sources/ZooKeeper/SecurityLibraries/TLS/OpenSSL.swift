@@ -25,6 +25,14 @@ extension OpenSSL {
 
     var isVersion1: Bool { self.OSSL_LIB_CTX_new == nil }
 
+    /// `false` if OpenSSL's configuration disables TLS, as when it requires a FIPS provider that is missing.
+    var isUsable: Bool {
+        let trial = self.SSL_CTX_new(self.TLS_client_method())
+        self.SSL_CTX_free(trial)
+        self.ERR_clear_error()
+        return trial != nil
+    }
+
     /// The name, version and date, such as `OpenSSL 3.0.15 3 Sep 2024`.
     var version: String { self.OpenSSL_version(0).map { String(cString: $0) } ?? "OpenSSL" }
 

@@ -16,9 +16,7 @@ struct OpenSSLVerifier: Sendable {
             for isVersion1 in [false, true] where found == nil {
                 do throws(ZooKeeperError) {
                     let library = isVersion1 ? try OpenSSL.version1() : try OpenSSL.shared()
-                    let trial = library.SSL_CTX_new(library.TLS_client_method())
-                    if trial != nil { found = Self(library: library) }
-                    library.SSL_CTX_free(trial)
+                    if library.isUsable { found = Self(library: library) }
                 } catch {
                     if error.code != .libraryMissing { throw error }
                 }
@@ -84,7 +82,9 @@ struct OpenSSLVerifier: Sendable {
         }
         guard library.X509_verify_cert(verification) == 1 else {
             let verdict = Int(library.X509_STORE_CTX_get_error(verification))
-            throw library.explain(verdict: verdict, sent: sent, host: host, settings)
+            throw library.explain(
+                verdict: verdict, sent: sent, chain: library.X509_STORE_CTX_get0_chain(verification), host: host,
+                settings)
         }
         guard settings.verifiesHostName else { return }
         try library.checkConstraints(of: library.X509_STORE_CTX_get0_chain(verification), on: host)

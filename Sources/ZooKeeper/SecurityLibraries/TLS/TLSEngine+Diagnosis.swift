@@ -26,7 +26,8 @@ extension TLSEngine {
         let verdict = library.SSL_get_verify_result(connection)
         guard verdict == 0 else {
             return library.explain(
-                verdict: verdict, sent: library.SSL_get_peer_cert_chain(connection), host: host, settings)
+                verdict: verdict, sent: library.SSL_get_peer_cert_chain(connection),
+                chain: library.SSL_get0_verified_chain(connection), host: host, settings)
         }
         let clientAuthOrAnyUsage: UInt32 = 0x102
         let certificate = clientCertificate.map {

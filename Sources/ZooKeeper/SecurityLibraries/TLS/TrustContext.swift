@@ -94,6 +94,7 @@ final class TrustContext: @unchecked Sendable {
         let (noRenegotiation, verifyPeer): (UInt64, Int32) = (1 << 30, 1)
         _ = library.SSL_CTX_set_options(pointer, noRenegotiation)
         library.SSL_CTX_set_verify(pointer, verifyPeer, nil)
+        installIssuerCheck()
         switch authorities {
         case .listed(let file, let password):
             try add(file, password: password)
@@ -129,8 +130,12 @@ final class TrustContext: @unchecked Sendable {
     /// Makes every certificate in the store a trust anchor, as Java does, even if it is not a root.
     private func trustEveryCertificate() {
         // On the store, this flag would also shorten the chain that OpenSSL builds for the client's own certificate.
-        let allowPartialChain: UInt = 0x8_0000
-        _ = library.X509_VERIFY_PARAM_set_flags(library.SSL_CTX_get0_param(pointer), allowPartialChain)
+        _ = library.X509_VERIFY_PARAM_set_flags(library.SSL_CTX_get0_param(pointer), OpenSSL.allowPartialChain)
+        // The first lookup would otherwise sort the store while another thread reads it.
+        library.OPENSSL_sk_sort(library.X509_STORE_get0_objects(store))
+    }
+
+    private func installIssuerCheck() {
         // A C function cannot capture the library.
         if library.isVersion1 {
             library.X509_STORE_set_check_issued(store) {

@@ -48,6 +48,7 @@ extension TrustCase {
         TrustCase(.accepted, "bundle -keypbe NONE -certpbe NONE"),
         TrustCase(.accepted, "bundle -legacy"),
         TrustCase(.accepted, "bundle -legacy", password: ""),
+        TrustCase(.stricter("export it again with AES"), "bundle -legacy", password: "🔑"),
         TrustCase(.stricter("ASCII password"), "bundle -legacy", password: "pässword"),
         TrustCase(
             .rejected("does not match"), "store -nocerts -inkey client.key -legacy -out key; cp root.pem identity"),
@@ -77,5 +78,14 @@ extension TrustCase {
         TrustCase(.accepted, "leaf server - basicConstraints=CA:FALSE; cp server.pem trusted"),
         TrustCase(.rejected("not marked as a CA"), "sign root - basicConstraints=critical,CA:FALSE"),
         TrustCase(.rejected("expired"), "expire root root"),
+        TrustCase(.accepted, "leaf server - keyUsage=critical,digitalSignature; cp server.pem trusted"),
+        TrustCase(.accepted, "cat server.pem root.pem >trusted"),
+        TrustCase(.accepted, "expire issuer root old; cat old.pem root.pem >trusted"),
+        TrustCase(
+            .accepted,
+            """
+            for name in root-a root root-b; do ca $name - subjectKeyIdentifier=none; cat $name.pem >>trusted; done
+            ca issuer root authorityKeyIdentifier=none
+            """),
     ]
 }

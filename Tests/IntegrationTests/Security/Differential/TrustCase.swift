@@ -36,6 +36,13 @@ struct TrustCase: Sendable {
                 openssl x509 -req -copy_extensions copy -CA $2.pem -CAkey $2.key -days -1 -out expired
             mv expired ${3:-$1}.pem
         }
+        postdate() {
+            : >index; printf '%s\\n' '[next]' database=index rand_serial=yes new_certs_dir=. policy=any \\
+                copy_extensions=copy '[any]' commonName=supplied >config
+            openssl x509 -x509toreq -copy_extensions copy -in $1.pem -key $1.key -out request
+            openssl ca -batch -notext -config config -name next -md sha256 -cert $2.pem -keyfile $2.key -in request \\
+                -startdate 21000101000000Z -enddate 21010101000000Z -out $3.pem
+        }
         version1() { openssl x509 -new -subj /CN=$1 -key $1.key -out $1.pem; }
         store() { openssl pkcs12 -export -passout "pass:$password" "$@"; }
         bundle() { store -in client.pem -inkey client.key -out identity "$@"; }

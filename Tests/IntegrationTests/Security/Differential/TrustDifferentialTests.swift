@@ -93,8 +93,13 @@ import Testing
             #expect(isExpected, "\(results); without OpenSSL: \(swift ?? "accepted")")
             for library in [try OpenSSL.shared()] + [try? OpenSSL.version1()].compactMap(\.self) {
                 let nio = await connect(.nio(OpenSSLVerifier(library: library)))
-                let isSame =
-                    if case .unsupported = item.outcome { nio == swift } else { (nio == nil) == (reference == nil) }
+                var isSame = (nio == nil) == (reference == nil)
+                // The reasons must agree too, unless the handshake rejects the key first. OpenSSL 1.1 has other words.
+                if let reference, let nio, reference.contains("server's certificate"), !library.isVersion1 {
+                    isSame =
+                        reference.hasSuffix(nio) || ["decode error", "digitalSignature"].contains(where: nio.contains)
+                }
+                if case .unsupported = item.outcome { isSame = nio == swift }
                 #expect(isSame, "\(results); with \(library.version): \(nio ?? "accepted")")
             }
         }

@@ -48,6 +48,8 @@ struct EncodedCertificate: Sendable {
             return try Certificate(derEncoded: .der(fields: fields))
         } catch CryptoKitError.incorrectParameterSize where hasRSAKey {
             throw .weakRSAKey
+        } catch let error as CertificateError where error.code == .duplicateOID {
+            throw .damagedExtension(in: subject.text)
         } catch let error as ASN1Error {
             throw .unsupported("the encoding of '\(subject.text)' (\(error.code)); reissue it, or use the C transport")
         } catch {

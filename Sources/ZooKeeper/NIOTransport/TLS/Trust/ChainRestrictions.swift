@@ -11,16 +11,32 @@ import Foundation
 /// The rules that OpenSSL enforces, but swift-certificates does not or only in part. They can only reject a chain.
 enum ChainRestrictions {
     static let netscapeType: ASN1ObjectIdentifier = "2.16.840.1.113730.1.1"
+    private static let crlDistributionPoints: ASN1ObjectIdentifier = "2.5.29.31"
 
     static func failure(of chain: [Certificate]) -> ConnectionFailure? {
         if chain.dropLast().contains(where: \.hasWeakSignature) { return .serverCertificateHasWeakHash }
         for (index, certificate) in chain.enumerated().reversed() {
             if let failure = certificate.validityFailure { return failure }
+            if certificate.extensions.contains(where: isDamaged) {
+                return .damagedExtension(in: certificate.subject.text)
+            }
             if let problem = problem(of: certificate, above: chain[..<index], isLast: index == chain.count - 1) {
                 return .invalidServerCertificate("'\(certificate.subject.text)' \(problem)")
             }
         }
         return nil
+    }
+
+    /// Checks the structure of the extensions that OpenSSL decodes, but that a validation here may never read.
+    private static func isDamaged(_ item: Certificate.Extension) -> Bool {
+        var node: ASN1Node? { try? DER.parse(item.value) }
+        return switch item.oid {
+        case .X509ExtensionID.subjectKeyIdentifier: node?.identifier != .octetString
+        case .X509ExtensionID.authorityKeyIdentifier, .X509ExtensionID.subjectAlternativeName:
+            node?.identifier != .sequence
+        case crlDistributionPoints: node?.identifier != .sequence || node?.children.contains { $0[0] == nil } == true
+        default: false
+        }
     }
 
     private static func problem(of certificate: Certificate, above issued: ArraySlice<Certificate>, isLast: Bool)
@@ -29,6 +45,13 @@ enum ChainRestrictions {
         func allows(anyOf bits: UInt8, in identifier: ASN1ObjectIdentifier) -> Bool {
             guard let value = certificate.extensions[oid: identifier]?.value else { return true }
             return ((try? ASN1BitString(derEncoded: value))?.bytes.first ?? 0) & bits != 0
+        }
+        // The mark of a proxy certificate, and the ranges of RFC 3779, which matter only if the server has them.
+        let unevaluated: [ASN1ObjectIdentifier] = (issued.isEmpty ? [14, 7, 8] : [14]).map {
+            [1, 3, 6, 1, 5, 5, 7, 1, $0]
+        }
+        if let item = certificate.extensions.first(where: { unevaluated.contains($0.oid) }) {
+            return "has the extension \(item.oid), which only OpenSSL can evaluate"
         }
         guard certificate.allows(.serverAuth) else { return "has an extended key usage that lacks serverAuth" }
         let (keyExchange, certificateSigning, server): (UInt8, UInt8, UInt8) = (0xA8, 0x04, 0x40)
@@ -46,7 +69,7 @@ enum ChainRestrictions {
         }
         guard let constraints = try? certificate.extensions.nameConstraints else { return nil }
         let hosts = own.hostNames.filter { $0.contains(".") && !$0.contains(" ") }.map(GeneralName.dnsName)
-        let names = hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.allNames)
+        let names = Set(hosts + ([own] + issued.dropFirst().filter { !$0.isSelfIssued }).flatMap(\.allNames))
         let subtrees = constraints.permittedSubtrees + constraints.excludedSubtrees
         guard names.count * subtrees.count <= 1 << 17 else { return "has too many name constraints" }
         return names.first { !$0.satisfies(constraints) }.map { "has name constraints that exclude \($0)" }

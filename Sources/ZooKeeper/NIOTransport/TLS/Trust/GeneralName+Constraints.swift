@@ -22,9 +22,9 @@ extension GeneralName {
     }
 
     func satisfies(_ constraints: NameConstraints) -> Bool {
-        let permissions = constraints.permittedSubtrees.compactMap(match)
-        return (permissions.isEmpty || permissions.contains(.inside))
-            && constraints.excludedSubtrees.compactMap(match).allSatisfy { $0 == .outside }
+        let permitted = constraints.permittedSubtrees
+        return (permitted.contains { match($0) == .inside } || permitted.allSatisfy { match($0) == nil })
+            && constraints.excludedSubtrees.allSatisfy { match($0) ?? .outside == .outside }
     }
 
     /// Returns `nil` if the constraint applies to another type of name.
@@ -46,10 +46,11 @@ extension GeneralName {
             return Self.match(host: name[1], base[base.count - 1])
         case (.uniformResourceIdentifier(let name), .uniformResourceIdentifier(let base)):
             let parts = Self.split(name, at: "/")
-            guard parts.count > 2, parts[0].last == UInt8(ascii: ":"), parts[1].isEmpty,
-                !parts[2].contains(where: "@%[?#".utf8.contains)
-            else { return .unknown }
-            return Self.match(host: parts[2].prefix { $0 != UInt8(ascii: ":") }, Array(base.utf8)[...])
+            guard parts.count > 2, parts[0].last == UInt8(ascii: ":"), parts[1].isEmpty else { return .unknown }
+            let authority = parts[2].prefix { !"?#".utf8.contains($0) }
+            let start = authority.lastIndex(of: UInt8(ascii: "@")).map { $0 + 1 } ?? authority.startIndex
+            let host = authority[start...].prefix { $0 != UInt8(ascii: ":") }
+            return host.contains(UInt8(ascii: "%")) ? .unknown : Self.match(host: host, Array(base.utf8)[...])
         case (.otherName(let name), .otherName(let base)): return name.typeID == base.typeID ? .unknown : nil
         // An internationalized email address; see RFC 8398.
         case (.otherName(let name), .rfc822Name): return name.typeID == "1.3.6.1.5.5.7.8.9" ? .unknown : nil
