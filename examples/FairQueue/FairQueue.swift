@@ -22,6 +22,8 @@ struct FairQueue: AsyncParsableCommand {
 
     @OptionGroup var options: Options
 
+    static func main() async { await main(ProcessArguments.text) }
+
     func run() async throws {
         let (messages, feed) = AsyncStream.makeStream(of: Message.self)
         let report = options.report

@@ -44,6 +44,8 @@ struct Candidate: AsyncParsableCommand {
         help: .init("Append output to this file instead of writing to standard output.", valueName: "file"))
     var report: String?
 
+    static func main() async { await main(ProcessArguments.text) }
+
     func run() async throws {
         let output = try report.map { path in
             let file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
